@@ -169,3 +169,14 @@ def test_standing_sites_give_the_rehearsals_result_and_refusal(tmp_path):
             anabranch.simulate_analysis(sites, GLM)
         cause = refusal.value.cause.removeprefix("clinic: ")
         study.until(lambda: cause in str(study.runs.show(refused).sites["clinic"]))
+
+
+@pytest.mark.parametrize("question, cause", [
+    ({"numeric": ["dose"], "where": {"age": {"min": 18}}}, "fewer than 5"),
+    ({"numeric": ["rate"], "derive": {"rate": {"ratio": ["age", "dose"]}}}, "outweigh all others")])
+def test_simulated_statistics_warn_if_a_default_site_would_refuse(monkeypatch, question, cause):
+    rows = pd.DataFrame({"age": [17, *range(20, 90)], "dose": [1e-6, *[1, 2] * 35]})
+    monkeypatch.setattr("anabranch._apps.statistics.sum_over", lambda *_: 1 / 0)  # before a server starts
+    with (pytest.warns(AnabranchWarning, match=f"default settings would refuse.*{cause}"),
+          pytest.raises(ZeroDivisionError)):
+        anabranch.simulate_statistics({"clinic": rows}, **question)

@@ -13,6 +13,7 @@ from anabranch._apps import site_rules
 from anabranch._apps.permissions import STATISTICS
 from anabranch._apps.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
 from anabranch._base.optional import optional
+from anabranch._base.shareable import RefusalError
 from anabranch._tables.column_spec import Categories
 from anabranch._totals.digits import FEWEST_MASKED, Totals
 from anabranch._totals.limit_notes import barely_masked
@@ -50,13 +51,21 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
     optional("pandas", "tables")
     query, reading = query_of(dataset, numeric, categories, derive, where), threading.Lock()
     sites = sites_of(tables, STATISTICS, dataclasses.asdict(query), masked, researcher)
+    refusals: list[RefusalError] = []
 
     def prepare(site: RehearsedSite) -> Callable[[list[Totals]], Totals]:
         min_cell = site_rules.min_cell_of(site.config, STATISTICS) if site.config else None
         with site.formats():
             table = site.table(dataset)
-            own = SiteStatistics(table, query, site.min_rows, min_cell or 1,
-                                 SubsetRule(table, preparation_of(query), (), min_cell if site.config else 1))
+            try:
+                own = SiteStatistics(table, query, site.min_rows, min_cell or 1,
+                                     SubsetRule(table, preparation_of(query), (), min_cell))
+            except RefusalError as refusal:
+                if site.config:
+                    raise
+                own = SiteStatistics(table, query, site.min_rows, 1,
+                                     SubsetRule(table, preparation_of(query), (), 1))
+                refusals.append(refusal)
 
         def answer(earlier: list[Totals]) -> Totals:
             with reading, site.formats():  # a round can read the table again
@@ -64,7 +73,11 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
 
         return answer if any(each.config for each in sites.values()) else own
 
-    totals = sum_over(at_each(sites, prepare), query, protection_settings(masked))
+    prepared = at_each(sites, prepare)
+    if refusals:
+        warnings.warn(f"sites with default settings would refuse these statistics: {refusals[0]}",
+                      AnabranchWarning, stacklevel=2)
+    totals = sum_over(prepared, query, protection_settings(masked))
     result = summarize(query, totals, [sorted(sites)] * len(totals)) | {"sites": list(sites)}
     if masked and (columns := barely_masked(result)):
         result["notes"].append(f"fewer than {FEWEST_MASKED} sites sent {', '.join(columns)}, so secure "

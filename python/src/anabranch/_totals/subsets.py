@@ -132,7 +132,7 @@ class SubsetRule:
     def _differences(self, others: Sequence[Preparation], is_lenient: bool = False) -> Array:
         """Counts the subset and its difference from each other one, in all rows and in complete ones.
 
-        is_lenient: a bad cell in the columns of an earlier question must neither void it nor block this one
+        is_lenient: a bad cell in the columns of an earlier question counts as missing, instead of voiding it
         """
         presence = [Source(name, PRESENCE) for name in self._required]
         table = open_table(self._source, self._subset.sources([*self._subset.selecting]) + self._required)
