@@ -12,6 +12,7 @@ from test_stored_analyses import state  # noqa: F401
 
 import anabranch
 from anabranch._analysis.definition import Analysis
+from anabranch._analysis.limits import Limits
 from anabranch._apps.analyses import read_analysis
 from anabranch._base import documents
 from anabranch._totals import flow
@@ -130,3 +131,25 @@ def test_a_forest_plot_warns_of_another_suffix_and_has_ticks_near_its_ends(sites
 def test_an_export_says_where_the_other_tables_and_plots_are(state, run, file, hint):  # noqa: F811
     with pytest.raises(anabranch.AnabranchError, match=hint):
         anabranch.Runs(state).export(run, state / file)
+
+
+def test_the_flow_of_grouped_curves_marks_the_rows_that_a_site_leaves_out(sites):
+    rows = sites["b"].dropna().assign(relapse=lambda own: own.index % 2)
+    places = np.arange(len(rows))
+    own = {"few": rows.assign(arm=np.where(places < 4, "b", "a"), age=np.where(places < 100, 60, 10)),
+           "many": rows.assign(arm=np.where(places % 3, "a", "b"), age=60)}
+    curves = {"kind": "kaplan-meier", "time": "days", "event": "relapse", "group": "arm",
+              "categories": {"arm": ["a", "b"]}, "times": {"every": 30, "until": 600},
+              "where": {"age": {"min": 18}}}
+    first = fitted(own, curves, Limits(5)).flow.iloc[0]
+    assert (first["remaining"], first["approximate"]) == (2 * len(rows) - 4, "remaining")
+
+
+@pytest.mark.parametrize("criterion, is_scored", [({"min": 18}, False), ({"min": 18, "missing": True}, True)])
+def test_trees_score_an_empty_row_only_if_it_meets_the_criteria(sites, tmp_path, criterion, is_scored):
+    trees = fitted(sites, {"kind": "boosting", "objective": "binary:logistic", "outcome": "died",
+                           "terms": ["age", "cost"], "num_boost_round": 1, "where": {"age": criterion}},
+                   Limits(1))
+    (tmp_path / "new.csv").write_text("age,cost\n50,100\n,\n,100\n")
+    with warnings.catch_warnings(record=True):
+        assert list(np.isfinite(trees.predict(tmp_path / "new.csv"))) == [True, is_scored, is_scored]

@@ -72,6 +72,8 @@ class FittedModel:
         rows, table = read_new_rows(source, dataclasses.replace(self.analysis, preparation=known), names)
         values = self.predictions(self.margins(rows))
         values[table.rejected_rows()] = np.nan
+        if not all(each.fields.get("missing") for each in known.criteria):
+            values[table.indices < 0] = np.nan  # the criteria have not seen the empty rows
         is_unscored = np.isnan(values if values.ndim == 1 else values[:, 0])
         found = Predictions.of(values, table, is_unscored, "the model's result is not a number")
         columns = [name for name in names for _ in self.analysis.categories.get(name, [None])]

@@ -43,7 +43,8 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
     if "flow" in fit and "nobs" in fit:
         used = fit["nobs"] + (fit.get("held_out") or 0)
         known["flow"], more = flow.report(analysis.preparation, fit["flow"], used, fit["dropped"][0],
-                                          is_raised=bool(fit["dropped"][1]))
+                                          is_raised=bool(fit["dropped"][1]),
+                                          lacks_rows=any((fit.get("grouping") or {}).get("absent", ())))
         known["notes"] += more
     elif "flow" in fit:  # the rows that an app gets are not counted
         known["flow"], more = flow.report(analysis.preparation, fit["flow"], 0, None)

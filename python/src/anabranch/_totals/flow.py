@@ -33,12 +33,14 @@ def shared(excluded: Sequence[int], listed: Sequence[int], least: int, is_exact:
 
 
 def report(preparation: Preparation, totals: Sequence[int], used: int, incomplete: int | None, *,
-           is_shared: bool = False, is_raised: bool = False) -> tuple[list[Document], list[str]]:
+           is_shared: bool = False, is_raised: bool = False, lacks_rows: bool = False
+           ) -> tuple[list[Document], list[str]]:
     """Returns the rows of the table, and the notes.
 
     totals: of `shared`
     is_shared: whether the incomplete rows were among the counts that `shared` has taken
     is_raised: whether a site has rounded up its incomplete rows
+    lacks_rows: whether a site has left a small group out of `used`
     """
     criteria, notes = preparation.criteria, []
     excluded, (moved, *seen) = totals[:len(criteria)], totals[len(criteria):]
@@ -49,8 +51,8 @@ def report(preparation: Preparation, totals: Sequence[int], used: int, incomplet
     for text, count in steps:
         rows.append({"criterion": text, "excluded": count, "remaining": (left := left - count)})
     inexact = [False, *[bool(moved)] * len(criteria), is_raised or is_shared and bool(moved)][:len(rows)]
-    for index, row in enumerate(rows if any(inexact) else ()):
-        names = ["excluded"] * inexact[index] + ["remaining"] * any(inexact[index + 1:])
+    for index, row in enumerate(rows if any(inexact) or lacks_rows else ()):
+        names = ["excluded"] * inexact[index] + ["remaining"] * (lacks_rows or any(inexact[index + 1:]))
         row["approximate"] = " and ".join(names) or None
     if moved:
         low = moved * (DEFAULT_MIN_CELL - 1)  # a site's largest count can take that from each of its others
