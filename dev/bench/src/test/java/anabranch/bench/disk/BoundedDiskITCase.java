@@ -45,6 +45,9 @@ class BoundedDiskITCase {
   /** Its replaced versions are deleted instead of compacted. */
   private static final SyntheticModel LARGE = new SyntheticModel(32 * Segment.MAX_LENGTH);
 
+  /** Only ends a hang. On a busy machine, its rounds take several times as long as usual. */
+  private static final int LARGE_SECONDS = 3600;
+
   /** An incomplete update waits in Kafka, so a restart has to read its records again. */
   private static final List<String> ASYNCHRONOUS =
       List.of(
@@ -207,6 +210,7 @@ class BoundedDiskITCase {
 
   @Test
   @Tag("full")
+  @Timeout(LARGE_SECONDS)
   void replacedVersionsOfALargeModelAreDeletedAndTheKeptOnesStay() throws Exception {
     Path state = folder.resolve("state");
     try (ServedProcess served = serveLarge(state)) {
@@ -217,6 +221,7 @@ class BoundedDiskITCase {
   @Test
   @Tag("endurance")
   @EnabledIfSystemProperty(named = "endurance", matches = "true")
+  @Timeout(LARGE_SECONDS)
   void keptVersionsOfALargeModelSurviveAFullDisk() throws Exception {
     Path disk = Files.createDirectory(folder.resolve("disk"));
     assumeTrue(
@@ -248,6 +253,7 @@ class BoundedDiskITCase {
   /** Copies are renewed every seven versions, so the rollbacks meet each phase of that. */
   @Test
   @Tag("full")
+  @Timeout(LARGE_SECONDS)
   void rollbacksFindTheKeptCopyWhileItIsRenewed() throws Exception {
     try (ServedProcess served = serveLarge(folder.resolve("state"))) {
       served.create();
