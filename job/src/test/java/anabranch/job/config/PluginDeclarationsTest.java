@@ -76,7 +76,7 @@ class PluginDeclarationsTest {
           aggregation.rule=half-mean | protection.kind=encrypted | exactly the weighted mean
           aggregation.rule=half-mean | training.method=lag | exactly the weighted mean
           aggregation.optimizer=undeclared-step | protection.kind=encrypted | optimizer step
-          aggregation.clipping=by-weight | MASKED | the same for all clients
+          aggregation.clipping=by-weight | MASKED | the same for all sites
           aggregation.clipping=by-weight | noise.by=job | clipped at noise.clip
           cohort.sampling=root-weights | MASKED | their sample counts
           training.method=custom training.extra.method=own | MASKED | earlier rounds
