@@ -207,6 +207,15 @@ public final class CoordinatorState {
             .isDue(policy.round().trigger(), policy.round().quorum(), wanted, earlier.clients());
   }
 
+  /**
+   * The id of a plan that reopens a round or evaluates. It is made from the settings of the last
+   * training plan, because a restore can only check those after the key file has moved.
+   */
+  long followingPlanId(long round, FederationPolicy policy) {
+    return rounds.planId(
+        incarnation(), round, features.unchangedSettings().orElse(policy.settings()));
+  }
+
   void connectFeatures(FederationPolicy policy) {
     features.connect(policy.forFeatures());
     features.deadline().awaitQuorum(policy.round().waitsForQuorum() ? policy.round().quorum() : 0);

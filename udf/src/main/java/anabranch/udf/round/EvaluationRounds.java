@@ -130,7 +130,7 @@ record EvaluationRounds(
   private Plan plan(List<String> drawn) {
     long round = state.rounds.number() + 1;
     return new Plan(
-        state.rounds.planId(state.incarnation(), round, policy.settings()),
+        state.followingPlanId(round, policy),
         state.rounds.lastPlanId(),
         round,
         drawn,

@@ -59,7 +59,7 @@ record KeyRenewal(
       return;
     }
     closing.expireAll(now);
-    long planId = state.rounds.planId(state.incarnation(), round.plan().round(), policy.settings());
+    long planId = state.followingPlanId(round.plan().round(), policy);
     OpenRound next =
         round.reopened(
             UploadTerms.repeat(round.plan(), planId),

@@ -111,7 +111,7 @@ final class RoundClosing {
       reckonWithSilence(round, false);
     }
     expireAll(now);
-    long planId = state.rounds.planId(state.incarnation(), round.plan().round(), policy.settings());
+    long planId = state.followingPlanId(round.plan().round(), policy);
     state.rounds.begin(
         round.reopened(UploadTerms.reopen(round.plan(), planId, requested.get()), manifest));
     state.rounds.open().reckonWithAll(state.registry);

@@ -49,11 +49,14 @@ class MasksBetweenSitesTest {
     return PolicyBuilder.policy().cohort(3).quorum(3).minAvailable(3);
   }
 
-  private void start(PolicyBuilder policy, Noise noise) {
+  private static PrivacyPolicy masked() {
     Protection masked = new Protection(Protection.Kind.MASKED, "ab".repeat(32), null, 28, 0, 0);
-    PrivacyPolicy privacy = new PrivacyPolicy(masked, "job.key", Duration.ofMinutes(1), false);
+    return new PrivacyPolicy(masked, "job.key", Duration.ofMinutes(1), false);
+  }
+
+  private void start(PolicyBuilder policy, Noise noise) {
     plane =
-        ControlPlane.loaded(MODEL, ReleasedCoordinatorStateTest.released(policy, privacy, noise));
+        ControlPlane.loaded(MODEL, ReleasedCoordinatorStateTest.released(policy, masked(), noise));
   }
 
   private Plan open(PolicyBuilder policy, Noise noise) {
@@ -93,6 +96,28 @@ class MasksBetweenSitesTest {
     answer("a");
     assertThat(plane.lastReport().round()).isEqualTo(first.round());
     assertThat(plane.lastReport().note()).contains("a site has restarted");
+  }
+
+  @Test
+  void reopenedRoundOutlastsASecondMoveOfTheKeyFile() {
+    plane = ControlPlane.loaded(MODEL, withKeyFileIn("first"));
+    SITES.forEach(site -> checkIn(site, 1, 0));
+    plane.visible();
+    Plan first = plane.plan();
+    plane = plane.twin(withKeyFileIn("second"));
+    plane.coordinator().resumeAfterRestore(plane.now());
+    checkIn("c", 2, first.planId());
+    assertThat(plane.plan().previousPlanId()).isEqualTo(first.planId());
+
+    plane = plane.twin(withKeyFileIn("third"));
+    plane.coordinator().resumeAfterRestore(plane.now());
+
+    assertThat(plane.reports()).isEmpty();
+  }
+
+  private static FederationPolicy withKeyFileIn(String folder) {
+    return ReleasedCoordinatorStateTest.protect(
+        three().build("protection.key-file: /%s/job.key".formatted(folder)), masked(), null);
   }
 
   @Test

@@ -285,9 +285,12 @@ class ReleasedCoordinatorStateTest {
 
   /** Plan ids depend on the settings text, so it is fixed here. */
   static FederationPolicy released(PolicyBuilder builder, PrivacyPolicy privacy, Noise noise) {
-    FederationPolicy base = builder.build();
+    return protect(builder.build("released"), privacy, noise);
+  }
+
+  static FederationPolicy protect(FederationPolicy base, PrivacyPolicy privacy, Noise noise) {
     return new FederationPolicy(
-        "released",
+        base.settings(),
         base.federation(),
         base.seed(),
         base.cohort(),
