@@ -321,7 +321,7 @@ def test_a_privacy_budget_spans_runs_and_revocation_covers_them(study):
     study.command("operator", "clients", "revoke", "careful")
     assert site.wait(120) == 1 and "has been revoked" in study.output("careful")
     suspended = study.ended(study.runs.resume(runs[2]))
-    assert "careful (revoked)" in suspended.reason and "--without careful" in suspended.remedy
+    assert "careful (revoked)" in suspended.reason and "submit another run" in suspended.remedy
     with pytest.raises(anabranch.AnabranchError, match="denies access"):
         read(study, "careful", f"{shared.federation}.plans")
     assert study.runs.stop(shared).state == "stopped"

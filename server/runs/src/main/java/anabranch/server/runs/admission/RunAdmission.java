@@ -311,7 +311,7 @@ public record RunAdmission(
         run.id());
     MaskScheme.requireNoOpenSum(run, () -> MaskScheme.hasOpenRound(run, admin));
     RunDefinition rest = run.current().without(absent);
-    int fewest = rest.hasMasks() ? Masks.FEWEST_CONTRIBUTORS : 1;
+    int fewest = rest.fewestSites();
     require(
         rest.sites().size() >= fewest,
         "run %d needs at least %d of its sites%s, and %d would be left: stop it, and submit another run%s",

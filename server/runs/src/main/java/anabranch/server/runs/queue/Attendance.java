@@ -65,10 +65,18 @@ record Attendance(Run run) {
   /** Null if no site is revoked. Resuming alone would only wait for them. */
   private String ifRevoked() {
     List<String> revoked = run.sitesIn(Kind.REVOKED);
-    return revoked.isEmpty()
-        ? null
-        : "add '--without %s' to 'anabranch run resume %d', or submit another run"
-            .formatted(String.join(",", revoked), run.id());
+    if (revoked.isEmpty()) {
+      return null;
+    }
+    RunDefinition rest = run.current().without(revoked);
+    // Once a sum has begun, a second one without a site could reveal that site's values.
+    boolean canContinue =
+        rest.sites().size() >= rest.fewestSites()
+            && (run.trains() || run.status().startedAt() == null);
+    return canContinue
+        ? "add '--without %s' to 'anabranch run resume %d', or submit another run"
+            .formatted(String.join(",", revoked), run.id())
+        : "submit another run without " + String.join(", ", revoked);
   }
 
   private Map<String, SiteState> sites() {

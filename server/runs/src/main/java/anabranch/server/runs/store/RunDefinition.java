@@ -4,6 +4,7 @@ package anabranch.server.runs.store;
 import anabranch.protocol.Internal;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.model.Digest;
+import anabranch.protocol.privacy.Masks;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import java.util.Collection;
 import java.util.HashMap;
@@ -126,6 +127,11 @@ public record RunDefinition(
 
   public boolean hasMasks() {
     return !openers.isEmpty() || masksBetweenSites();
+  }
+
+  /** The operator cannot leave out so many sites that fewer remain. */
+  public int fewestSites() {
+    return hasMasks() ? Masks.FEWEST_CONTRIBUTORS : 1;
   }
 
   public List<String> members() {

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+package anabranch.server.runs.queue;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunEvent;
+import anabranch.server.runs.store.RunStore;
+import anabranch.server.runs.store.SiteState;
+import anabranch.server.runs.store.TestRuns;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class AttendanceTest {
+  @TempDir Path folder;
+
+  @ParameterizedTest
+  @CsvSource({
+    "training, a b, false, true, true",
+    "training, a, false, true, false",
+    "training, a b c d, true, true, true",
+    "training, a b c, true, true, false",
+    "analysis, a b c d, true, false, true",
+    "analysis, a b c d, true, true, false",
+  })
+  void leavingOutARevokedSiteIsAdvisedOnlyWhereItWorks(
+      String task, String sites, boolean isMasked, boolean hasStarted, boolean isAdvised)
+      throws IOException {
+    List<String> openers = isMasked ? List.of("one", "two") : List.of();
+    Run run =
+        TestRuns.after(
+            TestRuns.store(
+                new RunStore(folder),
+                1,
+                List.of(sites.split(" ")),
+                Map.of("task", task, "openers", openers)),
+            new RunEvent.Enqueued(),
+            new RunEvent.SitesSeen(Map.of("a", SiteState.of(SiteState.Kind.REVOKED)), Set.of()));
+    run = hasStarted ? TestRuns.after(run, new RunEvent.Started()) : run;
+
+    String remedy = new Attendance(run).loss().remedy();
+
+    assertThat(remedy).contains("submit another run");
+    assertThat(remedy.contains("--without a")).isEqualTo(isAdvised);
+  }
+}
