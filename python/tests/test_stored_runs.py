@@ -157,3 +157,9 @@ def test_a_stored_list_of_sites_and_a_runs_labels_open():
     with pytest.warns(AnabranchWarning, match="not running"):
         seen = {row["site"]: row["last_seen"] for row in runs.sites()}
     assert seen == {"north": "2026-12-30T19:45:35.349Z", "west": "2026-12-30T19:45:35.307Z"}
+
+
+def test_a_missing_best_model_is_not_only_blamed_on_the_scores(runs, state):
+    (state / "run-store/8/best.safetensors").unlink()
+    with pytest.raises(AnabranchError, match="no best model.*has left the topics.*run show 8"):
+        runs.show(8).model_file("best")

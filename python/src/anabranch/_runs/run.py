@@ -153,7 +153,8 @@ class Run:
                                  f"wait for it, or run 'anabranch run stop {self.id}'")
         file = self._file(f"{version}.safetensors")
         if not file.exists():
-            why = {"best": "that needs a score or loss from the sites, without noise",
+            why = {"best": "that needs a score or loss from the sites, without noise. If the version has "
+                           f"left the topics before it was stored, 'anabranch run show {self.id}' says so",
                    "average": "that needs average.decay"}.get(version, f"{file} is missing")
             has_started = self.digest or self.state == "finished"  # a site's export has no digest
             raise AnabranchError(

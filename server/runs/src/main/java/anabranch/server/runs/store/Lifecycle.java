@@ -193,6 +193,9 @@ final class Lifecycle {
     } else if (archive.hasTotals()) {
       explain(new Reason(Reason.Code.COMPLETED, "the totals are complete"));
     }
+    for (String warning : archive.warnings()) {
+      status.reason += (status.reason.isEmpty() ? "" : "; ") + warning;
+    }
   }
 
   private void resume() {

@@ -48,9 +48,16 @@ public sealed interface RunEvent {
    *
    * @param result null if it has never started, or is deleted; so is the tally
    * @param hasTotals whether its sites have marked their last sum
+   * @param warnings about results that could not be stored
    */
-  record Archived(RunStatus.Result result, Scores.Tally tally, boolean hasTotals)
-      implements RunEvent {}
+  record Archived(
+      RunStatus.Result result, Scores.Tally tally, boolean hasTotals, List<String> warnings)
+      implements RunEvent {
+
+    public Archived(RunStatus.Result result, Scores.Tally tally, boolean hasTotals) {
+      this(result, tally, hasTotals, List.of());
+    }
+  }
 
   /** The operator is told when its suspension ends. */
   record ExpiryAnnounced(Instant at) implements RunEvent {}

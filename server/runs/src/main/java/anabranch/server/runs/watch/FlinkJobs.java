@@ -19,6 +19,7 @@ import anabranch.server.runs.store.Scores;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ExecutorService;
@@ -53,11 +54,12 @@ public record FlinkJobs(
           if (run.status().startedAt() == null || run.status().isDeleted()) {
             return new RunEvent.Archived(null, null, false);
           }
-          RunStatus.Result result =
-              new RunArchive(run, host.admin()).store(text -> warn(run, text));
+          List<String> warnings = new ArrayList<>();
+          RunStatus.Result result = new RunArchive(run, host.admin()).store(warnings::add);
+          warnings.forEach(text -> warn(run, text));
           Scores scores = new Scores(run);
           scores.refresh();
-          return new RunEvent.Archived(result, scores.tally(), scores.hasTotals());
+          return new RunEvent.Archived(result, scores.tally(), scores.hasTotals(), warnings);
         });
   }
 

@@ -85,7 +85,7 @@ public record RunArchive(Run run, KafkaConnection connection) {
       best = versions.best(model -> storeBest(head, model)).orElse(null);
       if (best == null && versions.hasChosenBest()) {
         warnings.accept(
-            "the best version is no longer on the topics, so it is not stored. Raise model.ring");
+            "the best version is no longer on the topics, so it is not stored (a larger model.ring keeps versions longer)");
       }
     }
     if (Double.parseDouble(run.definition().effective().get("average.decay")) > 0) {

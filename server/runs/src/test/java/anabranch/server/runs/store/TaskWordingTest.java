@@ -45,6 +45,15 @@ class TaskWordingTest {
   }
 
   @Test
+  void reasonOfATrainingNamesAModelThatWasNotStored() throws IOException {
+    RunEvent archived = new RunEvent.Archived(null, null, false, List.of("the best is lost"));
+
+    Run finished = TestRuns.after(ending(submitted("training")), archived, archived);
+
+    assertThat(finished.status().reason().text()).isEqualTo(TARGET.text() + "; the best is lost");
+  }
+
+  @Test
   void trainingKeepsTheReasonOfItsJob() throws IOException {
     assertThat(ending(submitted("training")).status().reason()).isEqualTo(TARGET);
   }
