@@ -7,10 +7,12 @@ import pathlib
 import re
 import shutil
 import tarfile
+import types
 
 import pytest
 
 import anabranch
+from anabranch._commands import site_export
 from anabranch._commands.run_command import run as run_command
 from anabranch._runs.results import result_of
 from anabranch._runs.run import read_run
@@ -91,3 +93,12 @@ def test_the_commands_print_and_export_the_results(state, tmp_path, capsys):
         command("export", 1, "--output", tmp_path / "model.json")
     with pytest.raises(anabranch.AnabranchError, match="only glm and boosting predict"):
         anabranch.Runs(state).analysis(4).predict(tmp_path / "table.csv")
+
+
+def test_a_sites_export_warns_of_the_results_notes(tmp_path):
+    (tmp_path / "result.json").write_text(json.dumps(stored(1) | {"notes": ["the fit is doubtful"]}))
+    (draft := tmp_path / "draft").mkdir()
+    run = types.SimpleNamespace(code=None, task="analysis", folder=tmp_path)
+    with pytest.warns(anabranch.AnabranchWarning, match="the fit is doubtful"):
+        site_export._copy_results(None, run, {"input": None}, draft)
+    assert (draft / "result.csv").exists()

@@ -11,6 +11,7 @@ import math
 import pathlib
 import shutil
 import struct
+import warnings
 import zipfile
 
 import numpy as np
@@ -30,7 +31,7 @@ from anabranch._runs.export import new_folder
 from anabranch._runs.exported import ADAPTER
 from anabranch._runs.report import write_report
 from anabranch._runs.run import OPERATOR, read_run
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, AnabranchWarning
 
 _TYPES = {"f": "F", "i": "I", "u": "U"}  # NumPy's kinds, as safetensors names them
 
@@ -64,7 +65,9 @@ def _copy_results(folder: SiteFolder, run: SiteRun, task: Document, draft: pathl
         (draft / "input.json").write_bytes(documents.encode(task["input"]))
     if run.task == "analysis":
         shutil.copyfile(run.folder / "result.json", draft / "result.json")
-        analyses.export_beside(documents.read(draft / "result.json"), draft)
+        analyses.export_beside(result := documents.read(draft / "result.json"), draft)
+        for note in result.get("notes", ()):  # its CSV files have no place for them
+            warnings.warn(note, AnabranchWarning, stacklevel=2)
     elif exists(run.folder / ADAPTER):
         shutil.copytree(run.folder / ADAPTER, draft / ADAPTER)
     else:
