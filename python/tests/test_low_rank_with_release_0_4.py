@@ -89,7 +89,7 @@ def test_an_older_site_and_an_older_unmasking_server_are_named(tmp_path, older):
 
         run, warned = study.submit(classes=10)  # no layout projects this model
         assert not warned and "has no grid for small tensors: upgrade west" in study.rounds(run)[1][-1]
-        with pytest.raises(anabranch.AnabranchError, match="after 0.4 at west, notary: upgrade"):
+        with pytest.raises(anabranch.AnabranchError, match="0.5 or later at west, notary: upgrade"):
             study.runs.submit(study.app, {"encoding.preset": "shared-grid"})
 
         study.kill("west")

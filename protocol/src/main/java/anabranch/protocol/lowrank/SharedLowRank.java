@@ -113,7 +113,7 @@ public record SharedLowRank(int rank) {
 
   /** The sites and unmasking servers that support it, for a message. */
   public String releases() {
-    return projects() ? "release 0.4 or later" : "a release after 0.4";
+    return projects() ? "release 0.4 or later" : "release 0.5 or later";
   }
 
   /** The number of words in which a client sends a parameter segment in layout 1 or 2. */

@@ -242,7 +242,7 @@ public final class UpdateReader {
           Reason.WRONG_PROTECTION,
           "segment %d does not have the words of an exact sum, which needs a Python site of %s"
               .formatted(
-                  part.segment(), isStreamed ? "a release after 0.4" : "release 0.4 or later"));
+                  part.segment(), isStreamed ? "release 0.5 or later" : "release 0.4 or later"));
     }
   }
 
