@@ -47,7 +47,14 @@ final class SweepCases {
               "stc(0.1)",
               "bounded-error",
               "group-stc(0.1)"),
-          axis("aggregation.optimizer", "momentum", "control-variate", "adagrad", "adam", "yogi"),
+          axis(
+              "aggregation.optimizer",
+              "momentum",
+              "nesterov",
+              "control-variate",
+              "adagrad",
+              "adam",
+              "yogi"),
           axis(
               "round.trigger",
               "semi-synchronous;round.quorum=4",
