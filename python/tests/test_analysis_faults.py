@@ -43,6 +43,8 @@ class Faults:
 
     def __init__(self, study):
         self.study, self.app = study, write_app(study.folder / "app", NOISE, "protection.kind: masked\n")
+        # Sums are streamed only if every site has reported its release before the submission.
+        study.until(lambda: set(SITES) <= {row["site"] for row in study.runs.sites() if row["release"]})
         run = self.submit(0)
         confirm_keys(study, SITES)
         for site in SITES:
