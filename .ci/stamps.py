@@ -83,8 +83,11 @@ def scope(part: str, files: set[str]) -> set[str]:
         return reachable(matching(files, "python/tests/test_xgboost_export.py") | conftest, files)
     if name in ("verify", "java", "java-full", "distribution", "flink"):
         return reachable(matching(files, JAVA_TESTS), files) | matching(files, *MANUAL)
-    if name in ("python", "python-full", "no-torch", "no-torch-full", "study", "pytorch", "readme", "wheels",
-                "notebooks", "browser"):
+    if name in ("python-full", "study"):
+        own = [f"[{argument}]*"] if argument else ["study", "remote_study"]
+        roots = matching(files, *(f"python/tests/test_{each}.py" for each in own))
+        return reachable(roots | conftest, files) | matching(files, *MANUAL)
+    if name in ("python", "no-torch", "no-torch-full", "pytorch", "readme", "wheels", "notebooks", "browser"):
         return reachable(matching(files, PYTHON_TESTS), files) | matching(files, *MANUAL)
     return files
 

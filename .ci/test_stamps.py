@@ -20,13 +20,15 @@ FILES = {
     "python/tests/site.py": "from test_vectors import read",
     "python/tests/test_vectors.py": "",
     "python/tests/test_other.py": "",
+    "python/tests/test_study.py": "import test_other",
     "docs/guide.md": "",
     "docs/recipe.md": "",
     "CHANGELOG.md": "",
 }
-PARTS = {"lint", "java-full", "python-full", "endurance:job", "endurance:udf", "run-faults:serve", "unknown"}
+PARTS = {"lint", "java-full", "python", "python-full:m-q", "python-full:t-z", "study", "endurance:job",
+         "endurance:udf", "run-faults:serve", "unknown"}
 ALWAYS = {"lint", "unknown"}
-OF_MANUAL = ALWAYS | {"java-full", "python-full"}
+OF_MANUAL = ALWAYS | {"java-full", "python", "python-full:m-q", "python-full:t-z", "study"}
 
 
 class StampsTest(unittest.TestCase):
@@ -63,8 +65,8 @@ class StampsTest(unittest.TestCase):
             "docs/recipe.md": OF_MANUAL | {"endurance:udf", "endurance:job"},
             "job/src/test/java/PageTest.java": ALWAYS | {"java-full", "endurance:job"},
             "udf/src/test/java/Recipe.java": ALWAYS | {"java-full", "endurance:job", "endurance:udf"},
-            "python/tests/test_other.py": ALWAYS | {"python-full"},
-            "python/tests/test_vectors.py": OF_MANUAL | {"endurance:job"},
+            "python/tests/test_other.py": ALWAYS | {"python", "python-full:m-q", "study"},
+            "python/tests/test_vectors.py": OF_MANUAL - {"python-full:m-q", "study"} | {"endurance:job"},
             "job/src/main/java/Job.java": PARTS,
             "job/src/test/resources/vector.json": PARTS,
             "unheard/of.txt": PARTS,
