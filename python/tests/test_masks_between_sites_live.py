@@ -19,6 +19,7 @@ import pytest
 from consortium import Consortium, write_app
 
 from anabranch._apps.folder import AppFolder
+from anabranch._daemon import watchdog
 from anabranch._runs.manager import Manager
 from anabranch._transport.topics import Topics
 from anabranch.privacy.envelope import ExchangeKey
@@ -151,6 +152,11 @@ class Study(Consortium):
 
     def trainings(self, site, number):
         return len(list(self.home(site).glob(f"trained-{number}-*")))
+
+    def kill(self, name):
+        super().kill(name)
+        # The run's process outlives its site for a moment, and could still answer with its old mask key.
+        watchdog.kill_leased(os.path.join(self.home(name), ""))
 
     def crash(self, site):
         self.kill(site)
