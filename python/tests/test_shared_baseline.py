@@ -213,6 +213,14 @@ def test_a_site_with_min_cell_groups_its_times_and_sends_no_small_count():
     assert cells.reshape(2, -1).sum(axis=1).tolist() == np.bincount(rows[:100]["died"]).tolist()
 
 
+@pytest.mark.parametrize("seed", range(3))
+def test_a_site_that_groups_its_times_still_sees_the_rounding(seed):
+    rows = cohort(np.random.default_rng(seed), 2000, 0.3, strength=2.5, pattern="by arm")
+    found = shared(rows, 30, limits=Limits(5))
+    assert found._fit["grouped"] and distance(found, rows) > 0.5
+    assert max(found._fit["shifts"]) == pytest.approx(distance(found, rows), rel=0.3)
+
+
 def test_grouped_times_leave_the_fit_close_to_that_on_the_exact_times_or_it_warns():
     random, silent = np.random.default_rng(95), []
     for _ in range(count := size(8, full=150)):

@@ -103,8 +103,9 @@ def _shared(analysis: Analysis, design: Design, times: Array, events: Array, lim
     is_moved, least = cells != exact, max(analysis["min_events"], limits.own)
     strict = dataclasses.replace(analysis, options=analysis.options | {"min_events": least})
     baseline = likelihood.baseline()
-    changes = [score_change(baseline, shared, strict,
-                            np.where(np.isin(cells, cells[is_moved]), grid[cells], times), events)]
+    stays = ~is_moved  # a moved row has no rank within its new time, but the other rows there do
+    changes = [score_change(baseline._replace(x=baseline.x[stays], risk=baseline.risk[stays]), shared, strict,
+                            times[stays], events[stays])]
     if is_moved.sum() >= limits.own:  # the sum would show fewer rows
         changes[0] += change_if_ungrouped(baseline, cells, exact, events)
     changes += likelihood.changes_if_coarser() if isinstance(likelihood, MergedLikelihood) else []
