@@ -213,6 +213,12 @@ def test_a_site_with_min_cell_groups_its_times_and_sends_no_small_count():
     assert cells.reshape(2, -1).sum(axis=1).tolist() == np.bincount(rows[:100]["died"]).tolist()
 
 
+def test_the_result_says_that_grouping_can_shift_it_further_than_estimated():
+    rows = cohort(np.random.default_rng(8), 900, 0.3)
+    note, = (each for each in shared(rows, 1, limits=Limits(10)).notes if "grouped adjacent" in each)
+    assert "more than twice the estimate" in note and "baseline: stratified" in note
+
+
 @pytest.mark.parametrize("seed", range(3))
 def test_a_site_that_groups_its_times_still_sees_the_rounding(seed):
     rows = cohort(np.random.default_rng(seed), 2000, 0.3, strength=2.5, pattern="by arm")

@@ -58,7 +58,8 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
     grouped = outcome.get("grouped", [])
     if count := fit.get("grouped"):  # of a shared baseline
         known["notes"].append(f"{', '.join(grouped) or f'{count} of the sites'} grouped adjacent times to "
-                              "keep privacy.min_cell. The estimated shift from the exact times includes that")
+                              "keep privacy.min_cell, so the shift from the exact times can be more than "
+                              "twice the estimate. With baseline: stratified, no site groups its times")
     own = (_kaplan_meier(analysis, fit, grouped) if analysis.kind == KAPLAN_MEIER
            else _REPORTS[analysis.kind](analysis, fit))
     if analysis.kind in (GLM, COX):
