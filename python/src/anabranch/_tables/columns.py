@@ -16,10 +16,11 @@ from anabranch._tables.category_column import CategoryColumn
 from anabranch._tables.cells import ABSENT, MissingCodes
 from anabranch._tables.csv_table import CsvTable
 from anabranch._tables.decimal_marks import DecimalMarks
+from anabranch._tables.narrow_floats import is_narrow
 from anabranch._tables.numeric_column import NumericColumn
 from anabranch._tables.scored_table import UNLISTED, ScoredTable
 from anabranch._tables.table_format import format_of
-from anabranch._tables.tables import Cells, Table, TableError, reading
+from anabranch._tables.tables import Cells, Stored, Table, TableError, reading
 from anabranch._tables.typed_tables import FrameTable, ParquetTable
 
 # Takes a column's cells in a chunk, and the index of their first row.
@@ -32,11 +33,24 @@ def read_columns(source: Any, columns: Mapping[str, Sequence[str] | None]) -> It
     source: a DataFrame or a path
     columns: the categories of each column, or None for a numeric one
 
-    A numeric column gives float64, with NaN for a missing value. A categorical one gives each value's index,
-    which is `len(categories)` for an unlisted value and ABSENT for a missing one.
+    A numeric column gives float64, or its own type if that is a narrower float, with NaN for a missing value.
+    A categorical one gives each value's index, which is `len(categories)` for an unlisted value and ABSENT
+    for a missing one.
     """
     scan = Scan(open_table(source, list(columns)), list(columns))
-    yield from scan.read([scan.reader(name, listed) for name, listed in columns.items()])
+    yield from scan.read([scan.reader(name, listed) if listed is not None
+                          else keeping_narrow(scan.reader(name, None)) for name, listed in columns.items()])
+
+
+def keeping_narrow(read: Reader) -> Reader:
+    """Gives a float32 or float16 column its type back, which a comparison with a bound must know."""
+    def read_narrow(cells: Cells, first_row: int) -> Array:
+        values = read(cells, first_row)
+        if isinstance(cells, Stored) and is_narrow(cells.values.dtype):
+            return values.astype(cells.values.dtype)
+        return values
+
+    return read_narrow
 
 
 def count_indices(indices: Array, categories: Sequence[str]) -> Array:

@@ -24,15 +24,7 @@ LOG, SCALE, SUM, DIFFERENCE, RATIO, CUT, RECODE, DAYS, SPLINE = FUNCTIONS = (
     "log", "scale", "sum", "difference", "ratio", "cut", "recode", "days", "spline")
 NUMBER, DATE, PRESENCE = "number", "date", "presence"
 MAX_VALUES, MAX_KNOTS = 1_000, 10
-
-
-def any_number(value: Any) -> float:
-    return number_in(-MAX_MAGNITUDE, MAX_MAGNITUDE)(_as_written(value))
-
-
-def _as_written(value: Any) -> Any:
-    """A narrow float means the same in a question as in a column."""
-    return str(value) if isinstance(value, (np.float16, np.float32)) else value
+any_number = number_in(-MAX_MAGNITUDE, MAX_MAGNITUDE)
 
 
 class Source(NamedTuple):
@@ -181,7 +173,7 @@ def _factor(value: Any) -> float:
 def _ascending(fewest: int, most: int) -> Callable[[Any], list[float]]:
     def convert(value: Any) -> list[float]:
         given = [value] if isinstance(value, (str, Mapping)) or not isinstance(value, Iterable) else value
-        numbers = [as_float(_as_written(each)) for each in itertools.islice(given, most + 1)]
+        numbers = list(map(as_float, itertools.islice(given, most + 1)))
         if not (fewest <= len(numbers) <= most and all(abs(each) <= MAX_MAGNITUDE for each in numbers)
                 and all(low < high for low, high in itertools.pairwise(numbers))):
             raise ValueError(f"a list of {fewest} to {most:,} ascending numbers")

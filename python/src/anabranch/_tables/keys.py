@@ -8,6 +8,7 @@ import math
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
+from anabranch._tables.narrow_floats import as_written
 from anabranch.errors import AnabranchError
 
 MAX_COLUMNS = 1_000
@@ -66,7 +67,7 @@ def one_of(words: tuple[str, ...]) -> Callable[[Any], str]:
 
 def as_float(value: Any) -> float:
     try:
-        return float(value)
+        return float(as_written(value))
     except (TypeError, ValueError, OverflowError):
         return math.nan
 

@@ -17,8 +17,25 @@ def is_narrow(dtype: Any) -> bool:
     return dtype in (np.float16, np.float32)
 
 
+def as_written(value: Any) -> Any:
+    """A narrow float means the same in a question as in a column."""
+    return str(value) if isinstance(value, (np.float16, np.float32)) else value
+
+
+def count_below(ascending: Array, cuts: Array) -> Array:
+    """Equals `np.searchsorted(widened(ascending), cuts)`, but converts only the few cuts."""
+    if is_narrow(ascending.dtype):
+        with np.errstate(over="ignore"):
+            nearest = cuts.astype(ascending.dtype)
+            following = np.nextafter(nearest, nearest.dtype.type(np.inf))
+        cuts = np.where(widened(nearest) < cuts, following, nearest)
+    return np.asarray(np.searchsorted(ascending, cuts))
+
+
 def widened(values: Array) -> Array:
     """Equals `float(str(value))` for each value, but is several times faster."""
+    if not is_narrow(values.dtype):
+        return values
     with np.errstate(invalid="ignore", over="ignore"):
         wide, limits = values.astype(np.float64), np.finfo(values.dtype)
         sizes = np.abs(wide)

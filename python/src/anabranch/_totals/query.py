@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from anabranch._tables.column_spec import MAX_BINS, MAX_MAGNITUDE, Categories, category_names
+from anabranch._tables.keys import as_float
 from anabranch.errors import AnabranchError
 
 DEFAULT_BINS = 100
@@ -89,4 +90,5 @@ def _numeric(name: str, bins: Any) -> Column:
     if not (isinstance(bins, Sequence) and len(bins) in (2, 3)
             and all(isinstance(each, numbers.Real) for each in bins) and not sum(bins[2:]) % 1):
         raise AnabranchError(f"the histogram of {name!r} must be (low, high) or (low, high, bins)")
-    return Column(name, None, float(bins[0]), float(bins[1]), int(bins[2]) if bins[2:] else DEFAULT_BINS)
+    low, high = map(as_float, bins[:2])
+    return Column(name, None, low, high, int(bins[2]) if bins[2:] else DEFAULT_BINS)

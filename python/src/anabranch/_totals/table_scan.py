@@ -11,6 +11,7 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._tables.columns import count_indices, read_columns
+from anabranch._tables.narrow_floats import count_below, widened
 from anabranch._totals.outliers import Outliers
 
 UNIT_BITS = 160  # of a sum, after the binary point
@@ -46,7 +47,7 @@ class Ranks:
 
     def _add_present(self, values: Array) -> None:
         self.count += len(values)
-        self.below += np.searchsorted(np.sort(values), self.cuts)
+        self.below += count_below(np.sort(values), self.cuts)
 
     def knows(self, cuts: Array) -> bool:
         return bool(np.isin(cuts, self.cuts).all())
@@ -72,6 +73,9 @@ class Moments(Ranks):
         if not len(values):
             return
         super()._add_present(values)
+        if self.is_discrete:
+            self._count_each(values)
+        values = values.astype(float, copy=False)
         if self.outliers:
             self.outliers.add(values)
         # Floats sum only the deviations from a value of the chunk. The rest is done in integers.
@@ -81,12 +85,10 @@ class Moments(Ranks):
         squares = round(math.ldexp(float(np.square(deviations).sum()), 2 * UNIT_BITS))
         self.sum += len(values) * shift + total
         self.squares += len(values) * shift**2 + 2 * shift * total + squares
-        if self.is_discrete:
-            self._count_each(values)
 
     def _count_each(self, values: Array) -> None:
         own, counts = np.unique(values, return_counts=True)
-        self.values, places = np.unique(np.append(self.values, own), return_inverse=True)
+        self.values, places = np.unique(np.append(self.values, widened(own)), return_inverse=True)
         self.counts = np.bincount(places, np.append(self.counts, counts)).astype(np.int64)
         if len(self.values) > MAX_DISTINCT:
             self.values, self.counts, self.is_discrete = np.zeros(0), np.zeros(0, np.int64), False
