@@ -15,9 +15,10 @@ from anabranch._analysis.definition import COX, GLM, Analysis
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
 from anabranch._tables.cells import ABSENT, is_missing
-from anabranch._tables.columns import Reader, Scan, open_table
+from anabranch._tables.columns import Reader, Scan, keeping_narrow, open_table
 from anabranch._tables.decimal_marks import Sample
 from anabranch._tables.derivations import NUMBER
+from anabranch._tables.narrow_floats import widened
 from anabranch._tables.preparation import SITE
 from anabranch._tables.prepared_table import PreparedTable, prepared
 from anabranch._tables.scored_table import ScoredTable
@@ -102,8 +103,11 @@ def read_rows(source: Any, analysis: Analysis, names: Sequence[str], required: C
     names, cluster = [name for name in names if name != SITE], analysis.options.get("cluster")
     with _advising("is missing", analysis.advice):
         scan = Scan(table := prepared(source, analysis.preparation, names), names)
+    # A running analysis of release 0.4 has the digest of the stored values.
+    times = [analysis.options.get(key) for key in ("time", "entry") if analysis.version > 1]
     readers = [_identifiers if name == cluster else _categories(scan, name, analysis.categories[name])
-               if name in analysis.categories else _numbers(scan, name) for name in names]
+               if name in analysis.categories
+               else _times(scan, name) if name in times else _numbers(scan, name) for name in names]
     parts: dict[str, list[Array]] = {name: [np.zeros(0, np.int64 if name == cluster else float)]
                                      for name in names}
     rows = dropped = 0
@@ -158,6 +162,12 @@ def _advising(about: str, advice: str) -> Iterator[None]:
 def _numbers(scan: Scan, name: str) -> Reader:
     advice = ". If it is categorical, list its values under categories in the analysis"
     return _advising("is not numeric", advice)(scan.reader(name, None))
+
+
+def _times(scan: Scan, name: str) -> Reader:
+    """Times are compared with a grid and with each other, so a float32 must be the value of its text."""
+    read = keeping_narrow(_numbers(scan, name))
+    return lambda cells, first_row: widened(read(cells, first_row))
 
 
 def _categories(scan: Scan, name: str, categories: Sequence[str]) -> Reader:
