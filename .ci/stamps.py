@@ -1,8 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
 """Prints a stamp for each named part of .ci/run: a hash of the files that the part covers.
 
-Every part covers the product, the build and all data. A test's source or a page of the manual counts only if
-the part's tests name it, directly or through other tests. A part that `scope` does not know covers all files.
+Every part covers the product, the build and all data, except that some run no Python. A test's source or a
+page of the manual counts only if the part's tests name it, directly or through other tests. A part that
+`scope` does not know covers all files.
 """
 from __future__ import annotations
 
@@ -20,7 +21,11 @@ from pathlib import Path, PurePosixPath
 MANUAL = ["docs/*.md", "docs/images/*", "README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md",
           ".ci/mkdocs.yml"]
 JAVA_TESTS, PYTHON_TESTS = "*/src/test/java/*.java", "python/tests/*.py"
-TESTS = [JAVA_TESTS, PYTHON_TESTS, ".ci/endurance/*.py"]
+SCRIPTS = [".ci/test_*.py", ".ci/*_page.py", ".ci/day.py", ".ci/failed_round.py", ".ci/compose/*.py",
+           ".ci/stamps.py"]
+TESTS = [JAVA_TESTS, PYTHON_TESTS, ".ci/endurance/*.py", *SCRIPTS]
+# Neither these tests nor the code that they call starts Python or reads its folder.
+WITHOUT_PYTHON = {f"endurance:{module}" for module in ("protocol", "udf", "dev/fuzz", "dev/job-test")}
 # The text by which a test reads pages without naming them.
 READS_MANY = {"Manual.pages(": "docs/*"}
 
@@ -87,8 +92,10 @@ def scope(part: str, files: set[str]) -> set[str]:
         own = [f"[{argument}]*"] if argument else ["study", "remote_study"]
         roots = matching(files, *(f"python/tests/test_{each}.py" for each in own))
         return reachable(roots | conftest, files) | matching(files, *MANUAL)
-    if name in ("python", "no-torch", "no-torch-full", "pytorch", "readme", "wheels", "notebooks", "browser"):
+    if name in ("python", "no-torch", "no-torch-full", "pytorch", "notebooks"):
         return reachable(matching(files, PYTHON_TESTS), files) | matching(files, *MANUAL)
+    if name in ("readme", "wheels", "browser"):
+        return reachable(matching(files, PYTHON_TESTS, *SCRIPTS), files) | matching(files, *MANUAL)
     return files
 
 
@@ -104,8 +111,9 @@ def main(parts: list[str]) -> None:
     listed = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"])
     files = {file for file in os.fsdecode(listed).split("\0") if os.path.isfile(file) or os.path.islink(file)}
     common = files - matching(files, *TESTS, *MANUAL)
-    base = stamp(common)
+    whole, java = stamp(common), stamp(common - matching(common, "python/*"))
     for part in parts:
+        base = java if part in WITHOUT_PYTHON else whole
         print(part, base[:32] + stamp(scope(part, files) - common)[:32])
 
 

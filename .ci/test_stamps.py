@@ -21,14 +21,16 @@ FILES = {
     "python/tests/test_vectors.py": "",
     "python/tests/test_other.py": "",
     "python/tests/test_study.py": "import test_other",
+    "python/src/package.py": "",
+    ".ci/runs_page.py": "",
     "docs/guide.md": "",
     "docs/recipe.md": "",
     "CHANGELOG.md": "",
 }
 PARTS = {"lint", "java-full", "python", "python-full:m-q", "python-full:t-z", "study", "endurance:job",
-         "endurance:udf", "run-faults:serve", "unknown"}
+         "endurance:udf", "run-faults:serve", "browser", "unknown"}
 ALWAYS = {"lint", "unknown"}
-OF_MANUAL = ALWAYS | {"java-full", "python", "python-full:m-q", "python-full:t-z", "study"}
+OF_MANUAL = ALWAYS | {"java-full", "python", "python-full:m-q", "python-full:t-z", "study", "browser"}
 
 
 class StampsTest(unittest.TestCase):
@@ -65,8 +67,10 @@ class StampsTest(unittest.TestCase):
             "docs/recipe.md": OF_MANUAL | {"endurance:udf", "endurance:job"},
             "job/src/test/java/PageTest.java": ALWAYS | {"java-full", "endurance:job"},
             "udf/src/test/java/Recipe.java": ALWAYS | {"java-full", "endurance:job", "endurance:udf"},
-            "python/tests/test_other.py": ALWAYS | {"python", "python-full:m-q", "study"},
+            "python/tests/test_other.py": ALWAYS | {"python", "python-full:m-q", "study", "browser"},
             "python/tests/test_vectors.py": OF_MANUAL - {"python-full:m-q", "study"} | {"endurance:job"},
+            ".ci/runs_page.py": ALWAYS | {"browser"},
+            "python/src/package.py": PARTS - {"endurance:udf"},
             "job/src/main/java/Job.java": PARTS,
             "job/src/test/resources/vector.json": PARTS,
             "unheard/of.txt": PARTS,
