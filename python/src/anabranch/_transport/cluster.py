@@ -33,7 +33,7 @@ SECONDS = 10  # without a sign of the brokers, after which they count as away
 MAX_REQUEST_SECONDS = 30  # for a login, or for a request without records
 MAX_TRANSFER_SECONDS = 300  # for one fetch or one record; librdkafka allows no more
 NO_ANSWER = {KafkaError._TRANSPORT, KafkaError._TIMED_OUT, KafkaError.REQUEST_TIMED_OUT,
-             KafkaError._ALL_BROKERS_DOWN}
+             KafkaError._ALL_BROKERS_DOWN, KafkaError._TIMED_OUT_QUEUE}
 ABOUT_TWO_SEGMENTS = (1 << 20) + (16 << 10)  # of a model; Kafka's mebibyte would cut the second off
 BATCH_BYTES = 1 << 20  # of records that Reader.there takes from the consumer at a time
 # A download prefetches little. With the default backoff, a full queue would pause it for a second.
@@ -58,6 +58,9 @@ REFUSED = {KafkaError._AUTHENTICATION, KafkaError.SASL_AUTHENTICATION_FAILED,
 LOGIN_INTERRUPTED = ("Local: Broker transport failure", "Local: Timed out", "Local: Broker handle destroyed",
                      "Local: SSL error", "Disconnected")
 UNKNOWN = {KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError._UNKNOWN_TOPIC, KafkaError._UNKNOWN_PARTITION}
+# During an election, or when librdkafka has dropped its brokers because their connections were closed.
+NO_LEADER = {KafkaError._UNKNOWN_PARTITION, KafkaError.LEADER_NOT_AVAILABLE,
+             KafkaError.NOT_LEADER_FOR_PARTITION, -137}  # _DESTROY_BROKER, which older releases lack
 BROKER_START = 60  # seconds for which a restarted broker may not know its topics yet
 
 
@@ -295,17 +298,22 @@ class Reader:
     def _ask(self, question: Callable[[float], T]) -> T:
         """Makes a request with the shortest timeout that works, because Ctrl-C cannot interrupt it."""
         cluster, began = self._cluster, time.monotonic()
-        timeout = cluster.request_seconds
+        timeout, lacks_leader = cluster.request_seconds, False
         while True:
             asked = time.monotonic()
             try:
+                if lacks_leader:  # librdkafka would answer from its cache again
+                    self._consumer.list_topics(self.topic, timeout)
                 answer = question(timeout)
             except KafkaException as problem:
                 self._consumer.poll(0)  # serves the error callback; nothing is assigned yet
                 cluster.require_access()
-                if problem.args[0].code() == KafkaError._UNKNOWN_PARTITION:
-                    # librdkafka says so if it finds no leader. Only `partitions` shows a missing topic.
-                    raise cluster.away() from None
+                if problem.args[0].code() in NO_LEADER:  # only `partitions` shows a missing topic
+                    if time.monotonic() >= began + SECONDS:
+                        raise cluster.away() from None
+                    lacks_leader = True
+                    time.sleep(0.1)
+                    continue
                 # The timeout of a request also ends the login for which it waits.
                 failed = cluster.failed_at >= asked and not cluster.has_timed_out
                 if problem.args[0].code() not in NO_ANSWER or (
@@ -366,11 +374,15 @@ class Reader:
     def _offsets_at(self, timestamp: int, partitions: Iterable[int]) -> dict[int, int]:
         """Asks for all partitions in one round trip."""
         places = [TopicPartition(self.topic, number, timestamp) for number in partitions]
-        found = self._ask(lambda timeout: self._consumer.offsets_for_times(places, timeout))
-        for place in found:
-            if place.error:
-                raise self._cluster.problem(place.error, self.topic)
-        return {place.partition: place.offset for place in found}
+
+        def offsets(timeout: float) -> dict[int, int]:
+            found = self._consumer.offsets_for_times(places, timeout)
+            for place in found:
+                if place.error:
+                    raise KafkaException(place.error)
+            return {place.partition: place.offset for place in found}
+
+        return self._ask(offsets)
 
     def begin_at(self, offsets: dict[int, int]) -> None:
         """Begins with an offset in each of these partitions."""
