@@ -69,7 +69,10 @@ def digest(weights):
         pytest.param(
             {**MASKED, "aggregation.clipping": "norm(0.1)", "aggregation.optimizer": "adam"}, marks=full
         ),
-        pytest.param({**MASKED, "cohort.size": 3, "evaluation.every": 1}, marks=full),
+        # Unless a round waits for all four sites, the order of their check-ins decides which are selected.
+        pytest.param(
+            {**MASKED, "cohort.size": 3, "cohort.min-available": 4, "evaluation.every": 1}, marks=full
+        ),
     ],
     ids=lambda settings: " ".join(map(str, settings.values())),
 )
