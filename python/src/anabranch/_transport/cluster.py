@@ -277,6 +277,9 @@ class Reader:
         self.close()
 
     def close(self) -> None:
+        # An outage queues events. Closing is quadratic in their number, and polling is linear.
+        with contextlib.suppress(KafkaException, RuntimeError):  # it may be closed already
+            self._consumer.poll(0)
         self._consumer.close()
 
     def stop(self) -> None:
