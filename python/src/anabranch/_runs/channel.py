@@ -24,6 +24,8 @@ from anabranch.invitation import Invitation
 
 PATIENCE = 30  # seconds without any sign of the server
 REPEAT_SECONDS = 12  # the server says every few seconds that it is still working
+# While the server is down, Kafka clients that nobody polls take up more and more memory.
+IDLE_SECONDS = 300
 _STARTED, _WORKING = b"started", b"working"
 
 
@@ -48,7 +50,7 @@ class Part(NamedTuple):
 
 
 class Channel:
-    """Connects when it is first used, and again after an error. Threads take turns."""
+    """Connects when it is first used, and again after an error or a long pause. Threads take turns."""
 
     def __init__(self, invitation: Invitation) -> None:
         if not invitation.key:
@@ -57,6 +59,7 @@ class Channel:
         self._invitation, self._signer = invitation, Signer(invitation.key)
         self._connection: _Connection | None = None
         self._lock = threading.Lock()
+        self._expiry: threading.Timer | None = None
 
     def json(self, request: Request, patience: float = PATIENCE) -> Document:
         return documents.decode("the server's answer", self.call([request], patience)[0])
@@ -76,6 +79,7 @@ class Channel:
     def parts(self, requests: Sequence[Request], patience: float = PATIENCE) -> Iterator[Part]:
         """The server works on the requests in their order. They may be repeated."""
         with self._lock:
+            self._cancel_expiry()
             try:
                 self._connection = self._connection or _Connection(self._invitation, self._signer)
                 yield from self._connection.exchange(requests, patience)
@@ -90,8 +94,24 @@ class Channel:
                         "invitation has been revoked or is a site's, or run-manager has not been "
                         "started since it was written") from None
                 raise
+            expiry = self._expiry = threading.Timer(IDLE_SECONDS, self._expire)
+            expiry.daemon = True
+        with contextlib.suppress(RuntimeError):  # Python 3.12 starts no thread in an exit handler
+            expiry.start()
+
+    def _cancel_expiry(self) -> None:
+        if self._expiry:
+            self._expiry.cancel()
+
+    def _expire(self) -> None:
+        if self._lock.acquire(blocking=False):  # otherwise a request has begun, which sets a new timer
+            try:
+                self.close()
+            finally:
+                self._lock.release()
 
     def close(self) -> None:
+        self._cancel_expiry()
         connection, self._connection = self._connection, None
         if connection:
             connection.close()
