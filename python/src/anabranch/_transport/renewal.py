@@ -25,6 +25,17 @@ def replacement_settings(number: int) -> dict[str, str]:
     return {"metadata.recovery.strategy": "none"} if number % 2 and _CAN_REBOOTSTRAP else {}
 
 
+def connection_error(consumer: Consumer, topic: str) -> KafkaError | None:
+    """Returns an error if the consumer has no connection. Does not wait for the broker."""
+    try:
+        consumer.list_topics(topic, 0)
+    except KafkaException as problem:
+        error: KafkaError = problem.args[0]
+        if error.code() == KafkaError._TRANSPORT:  # with a connection, the call times out
+            return error
+    return None
+
+
 class Renewal:
     """The error callback of one consumer and its replacements.
 
@@ -48,15 +59,12 @@ class Renewal:
         return self._unanswered > 1
 
     def probe(self, consumer: Consumer, topic: str) -> None:
-        """Counts it as a failure if a silent consumer has no connection. Does not wait for the broker."""
+        """Counts it as a failure if a silent consumer has no connection."""
         if time.monotonic() < self._silent_since + PROBE_SECONDS:
             return
         self._silent_since = time.monotonic()
-        try:
-            consumer.list_topics(topic, 0)
-        except KafkaException as problem:
-            if problem.args[0].code() == KafkaError._TRANSPORT:  # with a connection, the call times out
-                self(problem.args[0])
+        if error := connection_error(consumer, topic):
+            self(error)
 
     def is_due(self, has_answer: bool) -> bool:
         """Call it after each poll. has_answer: whether that has brought a record or a partition's end"""
