@@ -8,7 +8,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka import KafkaError, KafkaException, Producer
 
 from anabranch._transport.cluster import MAX_UNACKNOWLEDGED, PIPELINED as PIPELINED, Cluster, is_refusal
 from anabranch.errors import AnabranchError, Away
@@ -19,6 +19,7 @@ from anabranch._wire.records import Fields, Records
 from anabranch._wire.signature import HEADER, Signer
 from anabranch._site.state import State
 from anabranch._transport.transfer import Observer
+from anabranch._transport.watchdog import Watchdog
 from anabranch.privacy import _stored_masks
 
 UNDER_WAY = MAX_UNACKNOWLEDGED  # records of up to 900 kB that the producer has at a time
@@ -36,7 +37,7 @@ class Sent:
 
     def __call__(self, error: Any, message: Any) -> None:
         """The cluster has answered."""
-        self.answered, self.error = True, error
+        self.error, self.answered = error, True  # in this order, because another thread may read them
 
 
 class Uplink:
@@ -64,6 +65,13 @@ class Uplink:
         self._lock = threading.RLock()  # for what may run beside `keep_alive`
         self.observer = Observer()  # of uploads
         self._log: Callable[..., None] = lambda record, **fields: None
+        self._watchdog = Watchdog(self._serve_events)
+        if isinstance(self._producer, Producer):  # simulated sites share one, which has its own thread
+            self._watchdog.start()
+
+    def _serve_events(self) -> None:
+        """If this swallows a fatal error, the next record meets it again."""
+        self._producer.poll(0)
 
     def _logged(self, schema: str, fields: Fields) -> bytes:
         self._log("skip" if schema == "ClientSkip" else "check-in", **fields)
@@ -95,6 +103,7 @@ class Uplink:
             raise
 
     def _poll(self, seconds: float) -> None:
+        self._watchdog.reset()
         with self._explaining_refusals():
             self._producer.poll(seconds)
         if any(sent.answered for sent in self._unanswered):
@@ -248,6 +257,7 @@ class Uplink:
 
     def close(self) -> None:
         """Gives up what is under way."""
+        self._watchdog.stop()
         with contextlib.suppress(KafkaException):  # it would hide the error that ended the site
             self._producer.purge()
             self._producer.flush(1)

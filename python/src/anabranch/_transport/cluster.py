@@ -6,6 +6,7 @@ import contextlib
 import json
 import logging
 import math
+import threading
 import time
 from types import TracebackType
 from typing import Any, Callable, Iterable, Iterator, Mapping, NamedTuple, TypeVar
@@ -16,9 +17,10 @@ from confluent_kafka import (
 from anabranch._transport.access import (
     NOT_PERMITTED, AccessDenied, TopicMissing, callback_settings, is_rejected_login, is_token_outage,
     kafka_settings, refusal_message)
-from anabranch._transport.renewal import Renewal, replacement_settings
+from anabranch._transport.renewal import Renewal, connection_error, replacement_settings
 from anabranch._transport.token_source import callback_for
 from anabranch._transport.tokens import tokens_of
+from anabranch._transport.watchdog import Watchdog
 from anabranch.errors import AnabranchError, Away
 from anabranch.invitation import TOKEN_ENDPOINT, Invitation
 from anabranch.proxy import Route
@@ -486,12 +488,38 @@ class Follower(Reader):
         super().__init__(cluster, topic, {**settings, "error_cb": self.renewal})
         self._next: dict[int, int] = {}
         self._has_answer = False
+        self._lock, self._watchdog = threading.Lock(), Watchdog(self._serve_events)
+        self._watchdog.start()
+
+    def close(self) -> None:
+        self._watchdog.stop()
+        super().close()
 
     def begin_at(self, offsets: dict[int, int]) -> None:
-        super().begin_at(offsets)
-        self._next = dict(offsets)
+        with self._lock:
+            super().begin_at(offsets)
+            self._next = dict(offsets)
 
     def poll(self, seconds: float, max_bytes: float = math.inf) -> list[Record]:
+        with self._lock:
+            self._watchdog.reset()
+            return self._poll(seconds, max_bytes)
+
+    def _serve_events(self) -> None:
+        """Errors queue up behind the prefetched records, so those are dropped and fetched again."""
+        with self._lock:
+            if self._next and connection_error(self._consumer, self.topic):
+                try:
+                    self._consumer.unassign()
+                    self._drain()
+                finally:
+                    self._assign_next()
+
+    def _assign_next(self) -> None:
+        self._read = set()
+        self._consumer.assign([TopicPartition(self.topic, *place) for place in self._next.items()])
+
+    def _poll(self, seconds: float, max_bytes: float) -> list[Record]:
         self._has_answer = False
         records = super().poll(seconds, max_bytes)
         self._next.update((record.partition, record.offset + 1) for record in records)
@@ -499,8 +527,7 @@ class Follower(Reader):
             self._consumer.close()
             self._consumer = _connected(
                 Consumer, {**self._settings, **replacement_settings(self.renewal.count)})
-            self._read = set()
-            self._consumer.assign([TopicPartition(self.topic, *place) for place in self._next.items()])
+            self._assign_next()
         self.renewal.probe(self._consumer, self.topic)
         if self._reports_stalls and self.renewal.is_stalled:
             raise self._cluster.away()
