@@ -10,6 +10,7 @@ import subprocess
 
 from consortium import THIS, Consortium
 from manual import ROOT
+from table_study import MASKED
 
 
 def built_release(tmp_path_factory):
@@ -38,3 +39,14 @@ class MixedConsortium(Consortium):
 
     def command(self, name, *arguments, status=0):
         return super().command(name, *arguments, status=status, program=self.programs.get(name, THIS))
+
+    def analyze(self, analysis):
+        """Submits with the Python API of release 0.4, because its command would wait for the result."""
+        call = f"anabranch.Runs('runs/default').submit_analysis({analysis}, settings={MASKED})"
+        subprocess.check_call([*self.programs["operator"][:-2], "-c", f"import anabranch; {call}"],
+                              cwd=self.home("operator"))
+
+    def confirm_keys(self, sites, opener):
+        for site in sites:
+            self.said(site, "keys await confirmation")
+            self.command(site, "site", "confirm", self.said(opener, r"fingerprint.*: (\w{32})")[1])

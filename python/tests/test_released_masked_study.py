@@ -4,13 +4,11 @@
 import json
 import pathlib
 import shutil
-import subprocess
 import tarfile
 
 import pytest
 from consortium import Consortium
 from release_0_4 import MixedConsortium, built_release
-from table_study import MASKED
 from test_released_analyses import stored_fit
 from test_released_study import replace
 
@@ -44,12 +42,8 @@ def undisturbed_cox(tmp_path_factory):
                 shutil.copy(stored / site / name, study.home(site))
             study.invite(site)
             study.start(site, "site", "own.invite")
-        # The command of release 0.4 would wait for the result, which needs confirmed keys.
-        call = f"anabranch.Runs('runs/default').submit_analysis({question}, settings={MASKED})"
-        subprocess.check_call([*older[:-2], "-c", f"import anabranch; {call}"], cwd=study.home("operator"))
-        for site in SITES:
-            study.said(site, "keys await confirmation")
-            study.command(site, "site", "confirm", study.said(OPENER, r"fingerprint.*: (\w{32})")[1])
+        study.analyze(question)
+        study.confirm_keys(SITES, OPENER)
         run = study.ended(1)
         assert run.state == "finished", run.reason
         study.command("operator", "run", "export", 1, "--output", study.folder / "export")

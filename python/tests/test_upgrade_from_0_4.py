@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """A study of release 0.4 is upgraded during a masked run and a masked analysis. One site stays on 0.4."""
 
-import subprocess
-
 import numpy as np
 import pytest
 from analysis_sites import pd, tables
@@ -21,12 +19,6 @@ TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", 
          "num_boost_round": 3}
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age"]}
 MOMENTUM = "--set=protection.kind=masked", "--set=aggregation.optimizer=momentum"
-
-
-def analyze(study, analysis):
-    """With the Python API of release 0.4, because its command would wait for the result."""
-    code = f"import anabranch; anabranch.Runs('runs/default').submit_analysis({analysis}, settings={MASKED})"
-    subprocess.run([*study.programs["operator"][:-2], "-c", code], cwd=study.home("operator"), check=True)
 
 
 def upgrade(study, name):
@@ -49,10 +41,8 @@ def study(tmp_path_factory):
             start_with_table(study, site, rows)
             study.command(site, "site", "approve", AppFolder(study.app).archive.sha256)
         study.command("operator", "run", "submit", study.app, *MOMENTUM)
-        for site in SITES:
-            study.said(site, "keys await confirmation")
-            study.command(site, "site", "confirm", study.said(OPENER, r"fingerprint.*: (\w{32})")[1])
-        analyze(study, TREES)
+        study.confirm_keys(SITES, OPENER)
+        study.analyze(TREES)
         assert [study.ended(run).state for run in (1, 2)] == ["finished"] * 2
 
         for site in SITES.keys() - {STAYS}:
@@ -60,8 +50,8 @@ def study(tmp_path_factory):
         study.command("operator", "run", "submit", study.app, *MOMENTUM, "--set=training.extra.hold=3")
         study.until((study.home(STAYS) / "holding").exists)
         study.kill("north")  # so that both analyses are submitted before the first one starts
-        analyze(study, TREES)
-        analyze(study, GLM)
+        study.analyze(TREES)
+        study.analyze(GLM)
         study.start("north", "site", "own.invite")
         study.until(lambda: len(study.runs.show(4).reports()) >= 2)
         upgrade(study, "operator")
