@@ -146,7 +146,7 @@ public final class Participant implements AutoCloseable {
    * participants calls this for all before closing the first.
    */
   public void leave() {
-    // A second interrupt would break off the good-bye.
+    // A second interrupt would break off the closing of Kafka's clients.
     if (closing.compareAndSet(false, true)) {
       thread.interrupt();
     }
@@ -260,7 +260,7 @@ public final class Participant implements AutoCloseable {
       if (run.isOutdated()) {
         return rest;
       }
-      // An interrupt that is still pending would cut the good-bye short.
+      // The trainer is asked for its samples, and must not see a pending interrupt.
       Thread.interrupted();
       uplink.sendLast(checkIn(ClientCheckIn.Status.LEAVING));
       listener.traffic(traffic());

@@ -266,8 +266,8 @@ final class Uplink implements UpdateSender, AutoCloseable {
     return producer.send(record);
   }
 
-  /** Tries to say good-bye, for a moment; closing breaks the attempt off. */
-  void sendLast(ClientCheckIn checkIn) throws InterruptedException {
+  /** Waits briefly for the check-in to be sent, and clears any interrupt that comes meanwhile. */
+  void sendLast(ClientCheckIn checkIn) {
     // The producer's own send may wait long for a cluster that is away, so it gets its own thread.
     Thread farewell =
         new Thread(
@@ -283,7 +283,16 @@ final class Uplink implements UpdateSender, AutoCloseable {
             Thread.currentThread().getName() + "-farewell");
     farewell.setDaemon(true);
     farewell.start();
-    farewell.join(PATIENCE_AT_CLOSE.toMillis());
+    long end = System.nanoTime() + PATIENCE_AT_CLOSE.toNanos();
+    while (farewell.isAlive() && end - System.nanoTime() > 0) {
+      try {
+        TimeUnit.NANOSECONDS.timedJoin(farewell, end - System.nanoTime());
+      } catch (InterruptedException e) {
+        // Only closing interrupts, and the participant has a flag for that. Returning now would
+        // close the producer before it has the record.
+        LOG.debug("closed while telling the job that this client is leaving");
+      }
+    }
   }
 
   /**

@@ -6,11 +6,14 @@ import static anabranch.client.testkit.ScriptedFederation.resting;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.within;
 
+import anabranch.client.link.Bandwidth;
 import anabranch.client.testkit.ScriptedFederation;
 import anabranch.client.testkit.SentRecords;
 import anabranch.client.testkit.SteeredTrainer;
 import anabranch.client.testkit.TestModel;
 import anabranch.client.train.LocalTrainer;
+import anabranch.client.train.TrainingResult;
+import anabranch.client.train.TrainingTask;
 import anabranch.kafka.broker.LocalBroker;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.protocol.codec.DecodedSegment;
@@ -33,6 +36,8 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -233,6 +238,42 @@ class ParticipantTest {
         participant.start();
         assertThat(sent.awaitCheckIn().status()).isEqualTo(ClientCheckIn.Status.READY);
       }
+
+      assertThat(sent.awaitCheckIn().status()).isEqualTo(ClientCheckIn.Status.LEAVING);
+    }
+  }
+
+  @Test
+  void participantThatIsClosedAsItBeginsToRestSaysThatItLeaves() throws Exception {
+    AtomicReference<Participant> toClose = new AtomicReference<>();
+    LocalTrainer closesWhenAsked =
+        new LocalTrainer() {
+          @Override
+          public long samples() {
+            // The participant asks for this just before it sends a check-in.
+            Optional.ofNullable(toClose.get()).ifPresent(Participant::leave);
+            return 100;
+          }
+
+          @Override
+          public TrainingResult train(TrainingTask task) {
+            throw new AssertionError("no plan selects this client");
+          }
+        };
+    try (ScriptedFederation federation = federation("closed-before-rest");
+        SentRecords sent = new SentRecords(federation);
+        Participant participant =
+            new Participant(
+                ParticipantSettings.of(federation.topics, federation.connection, "ann")
+                    // The slow link keeps the check-in from reaching the producer at once.
+                    .withLine(new Bandwidth(16_000), Bandwidth.UNLIMITED)
+                    .resting(true),
+                closesWhenAsked,
+                sent)) {
+      participant.start();
+      sent.awaitCheckIn();
+      toClose.set(participant);
+      federation.announce(resting(400, federation.plan(1, List.of("bob"), List.of(0))), null);
 
       assertThat(sent.awaitCheckIn().status()).isEqualTo(ClientCheckIn.Status.LEAVING);
     }
