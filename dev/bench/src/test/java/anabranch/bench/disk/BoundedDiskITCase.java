@@ -162,7 +162,7 @@ class BoundedDiskITCase {
         // The server keeps version 0 for good, so only a later version shows what the site holds.
         Announcement second = sites.await(1);
         float[] held = download(served.federation, second);
-        for (int version = 1; version < 21; version++) {
+        for (int version = 1; version < 20; version++) {
           sites.answer(version, 2);
         }
         // Twice as long as replaced versions stay otherwise.
@@ -170,7 +170,9 @@ class BoundedDiskITCase {
         assertThat(download(served.federation, first)).isEqualTo(MODEL.initialWeights().get(0));
         assertThat(download(served.federation, second)).isEqualTo(held);
 
-        // Site 1 is now the one that lags, by one version.
+        // Site 1 is now the one that lags, by one version. A hold also covers the five seconds
+        // before its version, so that version has to be published after the pause.
+        sites.answer(20, 2);
         sites.answer(21, 1);
         sites.send(sites.update(first.plan(), 2));
         Announcement last = sites.await(22);
