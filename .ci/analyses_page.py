@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 
 import numpy as np
 import pandas as pd
+from any_page import check_layout
 from playwright.sync_api import expect, sync_playwright
 
 PYTHON = pathlib.Path(__file__).resolve().parents[1] / "python"
@@ -43,17 +44,6 @@ ANALYSES = {
             "num_boost_round": 3, "max_depth": 2, "early_stopping_rounds": 2},
     DIVERGING: {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age", "buried"]}}
 TRAINING_WORDS = re.compile(r"float32|Upload|Disk|Blocks|Rounds|compression|stop\.target|learning-rate")
-# Each text of a plot has its full size, is inside the plot, and touches no other.
-UNREADABLE = """() => [...document.querySelectorAll("#results svg")].flatMap(svg => {
-  const frame = svg.getBoundingClientRect(), texts = [...svg.querySelectorAll("text")];
-  const boxes = texts.map(text => text.getBoundingClientRect());
-  const touches = (a, b) => a !== b && a.left < b.right && b.left < a.right && a.top < b.bottom - 3
-    && b.top < a.bottom - 3;
-  return texts.filter((text, i) => Math.min(boxes[i].height, 2 * boxes[i].width) < 12
-    || boxes[i].left < frame.left - 1 || boxes[i].right > frame.right + 1
-    || boxes[i].bottom > frame.bottom + 1
-    || boxes.some(other => touches(boxes[i], other))).map(text => text.textContent);
-})"""
 
 
 def tables():
@@ -128,13 +118,7 @@ class Reader:
         return self.result(run)
 
     def look(self, name):
-        for width, suffix in (360, "-phone"), (1200, ""):
-            self.page.set_viewport_size({"width": width, "height": 800})
-            self.page.evaluate("new Promise(go => requestAnimationFrame(() => requestAnimationFrame(go)))")
-            if sys.argv[1:]:
-                self.page.screenshot(path=f"{sys.argv[1]}/{self.role}-{name}{suffix}.png", full_page=True)
-            assert self.page.evaluate("document.documentElement.scrollWidth") <= width, name
-            assert not (texts := self.page.evaluate(UNREADABLE)), (name, width, texts)
+        check_layout(self.page, f"{sys.argv[1]}/{self.role}-{name}" if sys.argv[1:] else None)
 
     def terms(self, where):
         texts = self.page.locator(f"{where} :is(dt, dd)").all_text_contents()
