@@ -21,6 +21,7 @@ from typing import Any
 
 import confluent_kafka
 import numpy as np
+from any_page import check_layout
 from day import PATIENCE, ROOT, Day
 from playwright.sync_api import Page, expect, sync_playwright
 
@@ -145,6 +146,7 @@ def main(screenshot: str | None) -> None:
         check_metrics(page, not screenshot)
         if screenshot:
             page.screenshot(path=screenshot, full_page=True)
+        check_layout(page)
         check_download(page, day)
 
         reason = (

@@ -8,6 +8,7 @@ import shutil
 import sys
 import tempfile
 
+from any_page import check_layout
 from playwright.sync_api import expect, sync_playwright
 
 PYTHON = pathlib.Path(__file__).resolve().parents[1] / "python"
@@ -59,6 +60,7 @@ def check(page, study):
     assert page.locator("img").count() == 0
     if sys.argv[1:]:
         page.screenshot(path=sys.argv[1], full_page=True)
+    check_layout(page)
 
     check_list(page, study)
     check_phases(page, address, study)
@@ -76,12 +78,6 @@ def check(page, study):
 
 def listed(page):
     return [int(text) for text in page.locator("#list tbody label").all_text_contents()]
-
-
-def fits_a_phone(page):
-    page.set_viewport_size({"width": 360, "height": 740})
-    page.wait_for_function("document.documentElement.scrollWidth <= innerWidth")
-    page.set_viewport_size({"width": 1200, "height": 900})
 
 
 def check_list(page, study):
@@ -132,7 +128,7 @@ def check_list(page, study):
     expect(box).to_be_focused()
     page.get_by_role("button", name="Show more").press("Enter")
     expect(rows).to_have_count(100)
-    fits_a_phone(page)
+    check_layout(page)
     assert page.locator("img").count() == 0
     for run in scores:
         shutil.rmtree(store / str(run))
@@ -173,6 +169,7 @@ def check_phases(page, address, study):
     assert page.locator("img").count() == 0
     if sys.argv[1:]:
         page.screenshot(path=pathlib.Path(sys.argv[1]).with_stem("refused"), full_page=True)
+    check_layout(page)
     for run in changes:
         shutil.rmtree(store / str(run))
 
@@ -191,11 +188,12 @@ def check_run_pages(page, address, study):
         with page.expect_download() as download:
             page.get_by_role("button", name=button).click()
         assert download.value.path().read_bytes() == study.runs.show(8).model_file(version).read_bytes()
-    fits_a_phone(page)
+    check_layout(page)
 
     page.goto(address.replace("#", "run/5/#"))
     expect(page.locator("#results path.roc")).to_have_count(1)
     expect(page.get_by_role("button", name="Download model")).to_be_hidden()
+    check_layout(page)
     page.goto(address.replace("#", "run/77/#"))
     expect(page.locator("#reason")).to_contain_text("there is no run 77")
 

@@ -8,6 +8,7 @@ import signal
 import sys
 import tempfile
 
+from any_page import check_layout
 from playwright.sync_api import expect, sync_playwright
 from safetensors.numpy import load_file
 
@@ -55,11 +56,7 @@ class Operator:
         self.page.get_by_role("button", name=button, exact=True).click()
 
     def look(self, page, name):
-        for width, suffix in (360, "-phone"), (1200, ""):
-            page.set_viewport_size({"width": width, "height": 800})
-            page.wait_for_function("document.documentElement.scrollWidth <= innerWidth")
-            if sys.argv[1:]:
-                page.screenshot(path=f"{sys.argv[1]}/{name}{suffix}.png", full_page=True)
+        check_layout(page, f"{sys.argv[1]}/{name}" if sys.argv[1:] else None)
 
 
 def enrolment(operator, study):
