@@ -11,7 +11,7 @@ name: anabranch
 
 # One service builds each image, the first that needs it: topics, model and jobmanager.
 x-flink: &flink
-  image: anabranch/flink:0.5.0
+  image: anabranch/flink:0.5.1
   pull_policy: never
   environment:
     JOB_MANAGER_RPC_ADDRESS: jobmanager
@@ -21,7 +21,7 @@ x-flink: &flink
       rest.bind-address: 0.0.0.0
 
 x-anabranch: &anabranch
-  image: anabranch/anabranch:0.5.0
+  image: anabranch/anabranch:0.5.1
   pull_policy: never
 
 x-client: &client
@@ -69,7 +69,7 @@ services:
       start_period: 10s
 
   topics:
-    image: anabranch/operator:0.5.0
+    image: anabranch/operator:0.5.1
     pull_policy: never
     build:
       context: .

@@ -37,7 +37,7 @@
   <!-- Every version of every dependency and plugin stands here and nowhere else. -->
   <properties>
     <!-- python/version.py has the same value. -->
-    <anabranch.release>0.5.0</anabranch.release>
+    <anabranch.release>0.5.1.dev</anabranch.release>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
 

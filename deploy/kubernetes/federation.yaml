@@ -5,7 +5,7 @@ metadata:
   name: fashion
 spec:
   # The target "flink" of deploy/Dockerfile.
-  image: anabranch/flink:0.5.0
+  image: anabranch/flink:0.5.1
   flinkVersion: v2_2
   serviceAccount: flink
   flinkConfiguration:
