@@ -85,3 +85,45 @@ def test_a_site_with_a_limit_sends_no_small_count_and_the_result_says_so(seed):
     for grade, own in result.value["age"]["groups"].items():
         ages = np.sort(rows.age[rows.grade == grade].dropna())
         assert not own["count"] or abs(np.searchsorted(ages, own["50%"]) - len(ages) / 2) <= 12
+
+
+def graded(counts):
+    """counts: of each grade, among the rows that have survived and among those that have died"""
+    rows = pd.DataFrame([(died, grade) for died, own in enumerate(counts)
+                         for grade, count in zip(LEVELS["grade"], own, strict=True) for _ in range(count)],
+                        columns=["died", "grade"])
+    return rows.assign(sex=np.resize(["F", "M"], len(rows)), age=np.arange(len(rows)) % 2 * 10.0 + 50)
+
+
+def marks(result):
+    return result.table.set_index("variable")["approximate"].to_dict()
+
+
+def test_withheld_values_are_marked_and_their_tests_are_called_biased(tmp_path):
+    sites = dict.fromkeys("abc", graded([[27, 120, 120], [9, 40, 40]]))
+    limits = {"a": Limits(), "b": Limits(10), "c": Limits(10)}
+    exact, result = (table_one(sites, "died", ["grade", "sex"], each) for each in (None, limits))
+    assert exact.value["grade"]["pvalue"] == pytest.approx(1) and result.value["grade"]["pvalue"] < 0.05
+
+    assert "approximate" not in exact.table and not exact.notes
+    assert "the p-value and SMD of 'grade' can be biased" in result.summary()
+    assert marks(result) == {name: "values withheld" * name.startswith("grade") for name in marks(result)}
+    result.to_csv(tmp_path / "table.csv")
+    assert pd.read_csv(tmp_path / "table.csv").approximate.notna().sum() == 5
+
+    ungrouped = table_one(sites, None, ["grade"], limits | {"b": Limits(50)})
+    assert marks(ungrouped)["grade: low"] == "values withheld" and "biased" not in ungrouped.summary()
+
+
+def test_a_group_that_a_site_leaves_out_marks_every_number():
+    sites = {"a": graded([[30, 30, 30], [10, 10, 10]]), "b": graded([[40, 40, 40], [0, 0, 8]])}
+    result = table_one(sites, "died", ["grade", "sex"], {"a": Limits(), "b": Limits(10)})
+    assert set(marks(result).values()) == {"rows left out"}
+    assert "the p-value and SMD of 'grade', 'sex' can be biased" in result.summary()
+
+
+def test_grouped_values_mark_only_the_quartiles():
+    rows = graded([[40, 40, 40], [20, 20, 20]]).assign(age=lambda rows: np.sqrt(rows.index))
+    result = table_one({"a": rows}, "died", ["age"], Limits(10))
+    assert marks(result) == {"rows": "", "age, mean (SD)": "", "age, median [Q1, Q3]": "values grouped"}
+    assert "biased" not in result.summary()

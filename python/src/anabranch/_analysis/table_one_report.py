@@ -20,6 +20,7 @@ from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 
 ALL = "all"
 FEWEST_EXPECTED = 5
+MEDIAN = "median [Q1, Q3]"
 
 
 def report(analysis: Analysis, fit: Document) -> Document:
@@ -27,7 +28,7 @@ def report(analysis: Analysis, fit: Document) -> Document:
     titles = [*(f"{analysis['group']} = {each}" for each in groups), ALL]
     sizes = [*fit["sizes"][:len(groups)], fit["nobs"]]
     table: list[Document] = [{"variable": "rows", **dict(zip(titles, map(str, sizes), strict=True))}]
-    values, sparse = {}, []
+    values, sparse, marks = {}, [], [_changes(fit, {}, False)]
     for name, column in fit["columns"].items():
         if "counts" in column:
             counts = np.array(column["counts"])
@@ -53,14 +54,24 @@ def report(analysis: Analysis, fit: Document) -> Document:
         table += [{"variable": label, **dict(zip(titles, cells, strict=True)),
                    **(shown if groups and not at else {})}
                   for at, (label, cells) in enumerate(lines)]
+        marks += [_changes(fit, column, label == f"{name}, {MEDIAN}") for label, _ in lines]
         *own, overall = ({"missing": absent, **each} for absent, each in zip(missing, numbers, strict=True))
         values[name] = {**tests, "groups": dict(zip(groups, own, strict=True)), ALL: overall}
     blank = dict.fromkeys(["variable", *titles, *["SMD", "p"] * bool(groups)], "")
+    if any(marks):  # an exported table is read without the warnings
+        table = [row | {"approximate": mark} for row, mark in zip(table, marks, strict=True)]
     facts = [["rows", fit["nobs"]], *([["rows without a group", fit["dropped"][0]],
                                        ["tests", "Pearson's chi-squared, and Welch's test of means"]]
                                       * bool(groups))]
     return {"title": "Table 1" + f" by {analysis['group']}" * bool(groups), "facts": facts, "values": values,
-            "table": [blank | row for row in table], "notes": list(_notes(fit, sparse))}
+            "table": [blank | row for row in table], "notes": list(_notes(fit, values, sparse))}
+
+
+def _changes(fit: Document, column: Document, has_quartiles: bool) -> str:
+    """Says how the sites' limits have changed one row of the table."""
+    changes = {"rows left out": fit["left_out"], "values withheld": column.get("reduced"),
+               "values grouped": has_quartiles and column["grouped"]}
+    return ", ".join(text for text, applies in changes.items() if applies)
 
 
 def _share(count: int, whole: int) -> str:
@@ -80,8 +91,8 @@ def _numeric_lines(name: str, numbers: Sequence[Document]) -> Iterator[tuple[str
                    for key in keys] if all(own[key] is not None for key in keys) else []
 
     yield f"{name}, mean (SD)", ["{} ({})".format(*own) if own else "" for own in text("mean", "std")]
-    yield f"{name}, median [Q1, Q3]", ["{} [{}, {}]".format(*own) if own else ""
-                                       for own in text("50%", "25%", "75%")]
+    yield f"{name}, {MEDIAN}", ["{} [{}, {}]".format(*own) if own else ""
+                                for own in text("50%", "25%", "75%")]
 
 
 def _of_counts(counts: Array) -> tuple[Document, bool]:
@@ -131,7 +142,7 @@ def _mean(distances: Sequence[float]) -> float | None:
     return math.fsum(distances) / len(distances) if distances and math.inf not in distances else None
 
 
-def _notes(fit: Document, sparse: Sequence[str]) -> Iterator[str]:
+def _notes(fit: Document, values: Document, sparse: Sequence[str]) -> Iterator[str]:
     def having(key: str) -> str:
         return listed([name for name, column in fit["columns"].items() if column.get(key)])
 
@@ -141,6 +152,11 @@ def _notes(fit: Document, sparse: Sequence[str]) -> Iterator[str]:
     if names := having("reduced"):
         yield (f"sites withheld some values of {names} to keep their limits. The table describes the other "
                "values, and its counts of missing values may be too high")
+    compared = [name for name, own in values.items() if (own["smd"], own["pvalue"]) != (None, None)]
+    if names := listed([name for name in compared if fit["left_out"] or fit["columns"][name]["reduced"]]):
+        yield (f"the p-value and SMD of {names} can be biased, because sites withhold more from small "
+               "groups. That can create or hide a difference, so merge rare groups or categories before "
+               "you report them")
     if names := having("grouped"):
         yield (f"sites grouped values of {names} to keep their limits, so each such site can move a quartile "
                "by fewer rows than its limit for each group")
