@@ -2,13 +2,16 @@
 """Table 1, compared with pandas, SciPy and statsmodels on the pooled rows."""
 
 import itertools
+import json
 
 import numpy as np
 import pytest
-from analysis_sites import CATEGORIES, fitted, pd, tables
+from analysis_sites import CATEGORIES, defined, fitted, pd, sums_of, tables
 
 from anabranch import AnabranchError
 from anabranch._analysis.limits import Limits
+from anabranch._analysis.reports import report
+from anabranch._analysis.results import result_from
 
 stats, oneway = pytest.importorskip("scipy.stats"), pytest.importorskip("statsmodels.stats.oneway")
 LEVELS = CATEGORIES | {"grade": ["low", "middle", "high"], "died": ["0", "1"]}
@@ -127,3 +130,31 @@ def test_grouped_values_mark_only_the_quartiles():
     result = table_one({"a": rows}, "died", ["age"], Limits(10))
     assert marks(result) == {"rows": "", "age, mean (SD)": "", "age, median [Q1, Q3]": "values grouped"}
     assert "biased" not in result.summary()
+
+
+@pytest.mark.parametrize(("group", "last"), [("sex", "sex is known"), (None, "age >= 40"),
+                                             ("@site", "age >= 40")])
+def test_the_flow_does_not_call_its_rows_complete(group, last):
+    result = table_one(tables(5), group, ["cost"], where={"age": {"min": 40}})
+    assert list(result.flow.iloc[-1][["criterion", "remaining"]]) == [last, result.nobs]
+
+
+def test_the_flow_marks_the_rows_that_a_left_out_group_lacks():
+    sites = {"a": graded([[30, 30, 30], [20, 20, 20]]), "b": graded([[40, 40, 40], [0, 0, 16]])}
+    result = table_one(sites, "died", ["grade"], {"a": Limits(), "b": Limits(10)}, where={"age": {"min": 55}})
+    assert result.flow.remaining[0] == sum(map(len, sites.values())) - 8
+    assert set(result.flow.approximate) == {"remaining"}
+
+
+@pytest.mark.parametrize("group", ["died", "@site"])
+def test_a_result_that_was_stored_without_marks_gets_them(group):
+    sites = dict.fromkeys("ab", graded([[27, 120, 120], [9, 40, 40]]))
+    asked = {"kind": "table1", "group": group, "columns": ["grade"], "where": {"age": {"min": 40}},
+             "categories": {name: LEVELS[name] for name in (group, "grade") if name in LEVELS}}
+    outcome, _ = sums_of(sites, asked, Limits(40))
+    current = report(defined(asked), outcome | {"empty": ["c"]}, ["a", "b", "c"])
+    stored = json.loads(json.dumps(current))
+    stored["notes"] = [note for note in stored["notes"] if "biased" not in note]
+    for row in stored["table"]:
+        del row["approximate"]
+    assert result_from(stored)._document == current

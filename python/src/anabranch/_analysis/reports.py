@@ -41,10 +41,7 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
     if empty:
         known["notes"].append(roll_call.note(empty, bool(analysis.preparation.criteria)))
     if "flow" in fit and "nobs" in fit:
-        used = fit["nobs"] + (fit.get("held_out") or 0)
-        known["flow"], more = flow.report(analysis.preparation, fit["flow"], used, fit["dropped"][0],
-                                          is_raised=bool(fit["dropped"][1]),
-                                          lacks_rows=any((fit.get("grouping") or {}).get("absent", ())))
+        known["flow"], more = _flow(analysis, fit)
         known["notes"] += more
     elif "flow" in fit:  # the rows that an app gets are not counted
         known["flow"], more = flow.report(analysis.preparation, fit["flow"], 0, None)
@@ -66,6 +63,16 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
         own |= _by_site(analysis, fit, own, len(known["sites"]))
         own["term_tests"] = site_effects.wald_by_term(analysis, fit, own["df"])
     return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
+
+
+def _flow(analysis: Analysis, fit: Document) -> tuple[list[Document], list[str]]:
+    used, (incomplete, raised) = fit["nobs"] + (fit.get("held_out") or 0), fit["dropped"]
+    complete, lacks_rows = flow.COMPLETE, any((fit.get("grouping") or {}).get("absent", ()))
+    if analysis.kind == TABLE_ONE:  # it drops only the rows without a group
+        complete, lacks_rows = f"{analysis['group']} is known", bool(fit["left_out"])
+        incomplete = incomplete if analysis["group"] and analysis["group"] != SITE else None
+    return flow.report(analysis.preparation, fit["flow"], used, incomplete, is_raised=bool(raised),
+                       lacks_rows=lacks_rows, complete=complete)
 
 
 def _by_site(analysis: Analysis, fit: Document, own: Document, sites: int) -> Document:
@@ -94,7 +101,12 @@ def analysis_of(document: Document) -> Analysis:
 
 
 def with_current_notes(document: Document) -> Document:
-    """A result that release 0.4 has stored keeps its numbers, and gets the warnings that it lacks."""
+    """A result that an earlier release has stored keeps its numbers, and gets the warnings that it lacks."""
+    if "fit" in document and document["analysis"]["kind"] == TABLE_ONE:
+        empty = document["empty_sites"]
+        current = report(analysis_of(document), {"result": document["fit"], "empty": empty},
+                         [*document["sites"], *empty])
+        return document | {key: current[key] for key in ("table", "flow", "notes") if key in current}
     if "version" in document or "error" in document:
         return document
     current = report(analysis_of(document), {"result": document["fit"]}, document["sites"])
