@@ -314,3 +314,12 @@ def test_the_remedy_names_what_the_site_has_not_permitted(tmp_path, opt_ins, rem
     (tmp_path / "site.yaml").write_text("\n".join(["data: {train: rows.csv}", *opt_ins]))
     config = SiteConfig.read(tmp_path / "site.yaml")
     assert objection(config, ANALYSIS, ASKED, None, "masked").remedy == remedy
+
+
+def test_a_refusal_says_that_complete_rows_count_too(tmp_path):
+    (tmp_path / "rows.csv").write_text("age,dose\n" + "".join(
+        f"{age},{'' if 3 <= age < 6 or 23 <= age < 26 else 1}\n" for age in range(60)))
+    assert answers(tmp_path, {"age": {"min": 20}}, required=["dose"])
+    for least in 6, 26:
+        with pytest.raises(RefusalError, match="rows, or of its complete rows"):
+            rule(tmp_path, {"age": {"min": least}}, required=["dose"]).check()

@@ -120,12 +120,12 @@ class SubsetRule:
         size, left_out = self._differences([NONE])
         differences = [found for start in range(0, len(earlier), AT_ONCE)
                        for found in self._differences(earlier[start:start + AT_ONCE], is_lenient=True)[1:]]
+        # To say which of the two counts is small would disclose more.
+        few = f"fewer than {self.least} of this site's rows, or of its complete rows"
         if is_small(size, self.least).any() or is_small(left_out, self.least).any():
-            raise RefusalError(f"the subset has, or leaves out, fewer than {self.least} of this site's rows",
-                               _OTHER_CRITERIA)
+            raise RefusalError(f"the subset has, or leaves out, {few}", _OTHER_CRITERIA)
         if is_small(np.array(differences), self.least).any():
-            raise RefusalError(f"the subset differs by fewer than {self.least} of this site's rows from one "
-                               "that the site has answered before",
+            raise RefusalError(f"the subset differs by {few}, from one that the site has answered before",
                                f"use the earlier criteria, {_OTHER_CRITERIA}")
         self._checked = stored
 
