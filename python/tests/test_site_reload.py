@@ -136,3 +136,15 @@ def test_a_failed_run_is_tried_again_after_a_change(supervised):  # noqa: F811
     assert "the app needs data.train" in supervised.failure()
     supervised.configure("data.train: .")
     assert supervised.statuses() == [RUNNING]
+
+
+@pytest.mark.parametrize("added, named", [
+    ("where.train: [age]", "where"), ("derive.train: [age]\nwhere.train: [age]", "derive, where"),
+    ("statistics: {}", "statistics"), ("statistics.train: [age]", "statistics"),
+    ("privacy: {max_tree_depth: 2, provenance: false, allow_site_totals: true, min_cell: 9}", "privacy")])
+def test_a_change_is_named_by_the_keys_of_the_file(tmp_path, added, named):
+    (file := tmp_path / "site.yaml").write_text("data.train: .\n")
+    config, said = SiteConfig.read(file), []
+    file.write_text(f"data.train: .\n{added}\n")
+    config_watch.ConfigWatch(config, said.append)
+    assert said == [f"{file} has changed: {named}"]

@@ -13,6 +13,18 @@ from anabranch.errors import AnabranchError
 # The first half of a file is often valid, and may lack the limits. So a file must stay the same for a while.
 SETTLE_SECONDS = 2
 PATIENCE_SECONDS = 10  # with a file that keeps changing
+_UNDER_PRIVACY = {"protection", "min_cell", "min_pooled_cell", "trees", "shares_provenance", "scheme",
+                  "allows_site_totals"}
+
+
+def _changed_keys(old: SiteConfig, new: SiteConfig) -> list[str]:
+    """Names them as the file does, which some fields of the settings do not."""
+    names = ["privacy" if each.name in _UNDER_PRIVACY else each.name for each in dataclasses.fields(new)
+             if each.name not in ("opt_ins", "prepared")
+             and getattr(new, each.name) != getattr(old, each.name)]
+    names += sorted(set(old.opt_ins) ^ set(new.opt_ins))
+    names += [section for section, columns in new.prepared.items() if columns != old.prepared[section]]
+    return list(dict.fromkeys(names))
 
 
 class ConfigWatch:
@@ -66,8 +78,7 @@ class ConfigWatch:
         if self._read() != self._content:
             self.is_changing = True
             return
-        if changed := [each.name for each in dataclasses.fields(new)
-                       if getattr(new, each.name) != getattr(old, each.name)]:
+        if changed := _changed_keys(old, new):
             self._say(f"{old.file} has changed: {', '.join(changed)}")
         elif self._problem:
             self._say(f"{old.file} is valid again")
