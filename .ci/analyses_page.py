@@ -20,7 +20,7 @@ from consortium import Consortium  # noqa: E402
 
 from anabranch._analysis import forest_plot  # noqa: E402
 from anabranch._analysis.definition import Analysis  # noqa: E402
-from anabranch._analysis.limits import RELEASED  # noqa: E402
+from anabranch._analysis.limits import RELEASED, Limits  # noqa: E402
 from anabranch._analysis.reports import report  # noqa: E402
 from anabranch._analysis.results import result_from  # noqa: E402
 from anabranch._base import documents  # noqa: E402
@@ -29,12 +29,14 @@ MARKUP = "<img src=x onerror=alert(1)>"
 FORMULA = "=cost, in euros, of the stays in the twelve months before the admission"
 COHORT = {"where": {"age": {"min": 18}, "ward": {"in": ["icu", MARKUP]}},
           "derive": {"band": {"cut": "age", "at": [50, 70]}}}
-BY_SITE, TABLE_ONE, COX, CURVES, LINEAR, TREES, DIVERGING, SUSPENDED = range(5, 13)
+DESCRIPTION = COHORT | {"kind": "table1", "group": "treated", "columns": ["age", "band", "ward"],
+                        "categories": {"treated": [0, 1], "ward": ["icu", MARKUP]}}
+BY_SITE, TABLE_ONE, WITHHELD, COX, CURVES, LINEAR, TREES, DIVERGING, SUSPENDED = range(5, 14)
 ANALYSES = {
     BY_SITE: COHORT | {"kind": "glm", "family": "binomial", "outcome": "died",
                        "terms": ["treated", "band", "@site", "treated:@site"]},
-    TABLE_ONE: COHORT | {"kind": "table1", "group": "treated", "columns": ["age", "band", "ward"],
-                         "categories": {"treated": [0, 1], "ward": ["icu", MARKUP]}},
+    TABLE_ONE: DESCRIPTION,
+    WITHHELD: DESCRIPTION,
     COX: {"kind": "cox", "time": "days", "event": "died", "terms": ["treated", "age", "frail"]},
     CURVES: {"kind": "kaplan-meier", "time": "days", "event": "died", "group": "frail",
              "categories": {"frail": [0, 1]}, "times": {"every": 1, "until": 400}},
@@ -85,7 +87,9 @@ def fill(store):
     documents.write(store / "2/result.json", documents.read(store / "2/result.json") | {"flow": flow})
     sites = tables()
     for run, asked in ANALYSES.items():
-        result = report(Analysis.of(asked), sums_of(sites, asked, RELEASED)[0], list(sites))
+        # Only one count is below 120: the treated rows of the middle band at the smallest site.
+        limits = Limits(120) if run == WITHHELD else RELEASED
+        result = report(Analysis.of(asked), sums_of(sites, asked, limits)[0], list(sites))
         add_run(store, run, asked, {"reason": "version 0 has reached stop.target"}, result)
 
 
@@ -212,6 +216,17 @@ def table_one(reader):
     assert reader.open_result(TABLE_ONE)["table"] == reader.table("Table 1").to_dict("records")
     assert len(reader.table("Flow of rows")) == 4
     reader.has_the_exported_csv(TABLE_ONE)
+    assert "approximate" not in reader.table("Table 1")
+    expect(reader.page.locator("#results")).not_to_contain_text("biased")
+
+
+def withheld_values(reader):
+    reader.open_result(WITHHELD)
+    expect(reader.page.get_by_text("the p-value and SMD of 'band' can be biased")).to_be_visible()
+    for table in reader.table("Table 1"), pd.read_csv(reader.download("CSV: the main table")):
+        marked = table[table["approximate"] == "values withheld"]["variable"]
+        assert list(marked) == [name for name in table["variable"] if name.startswith("band")] != []
+    reader.has_the_exported_csv(WITHHELD)
 
 
 def cox(reader):
@@ -275,7 +290,8 @@ def run_list(reader):
     reader.look("list")
 
 
-STEPS = older_results, effects_by_site, table_one, cox, survival, plain_axes, failures, run_list
+STEPS = (older_results, effects_by_site, table_one, withheld_values, cox, survival, plain_axes, failures,
+         run_list)
 
 
 def check(addresses, store):
