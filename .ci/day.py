@@ -11,6 +11,7 @@ import sys
 import tempfile
 import time
 
+from any_page import check_layout
 from playwright.sync_api import expect, sync_playwright
 from safetensors.numpy import save_file
 
@@ -87,8 +88,7 @@ def press_buttons(address):
         expect(page.locator("#protection")).to_have_text("Updates are plain.")
         assert re.fullmatch(r"(?s).*server 1.*answered.*server 2.*silent.*server 3.*answered.*",
                             page.evaluate(SECOND_SERVER_SILENT))
-        page.set_viewport_size({"width": 360, "height": 700})
-        page.wait_for_function("document.documentElement.scrollWidth <= 360")
+        check_layout(page)
         assert not errors, errors
     print("the browser has paused, resumed, and seen rounds appear")
 

@@ -116,8 +116,7 @@ def check_many_sites(page: Page, brokers: str) -> None:
     expect(page.locator("#clients li b").first).to_have_text("bert")
     page.get_by_label("Filter clients").fill("xxx")
     expect(page.locator("#clients li b")).to_have_text(["x" * 128])
-    page.set_viewport_size({"width": 390, "height": 800})
-    page.wait_for_function("document.documentElement.scrollWidth <= 390")
+    check_layout(page)
 
 
 def main(screenshot: str | None) -> None:
