@@ -80,3 +80,43 @@ def test_without_masks_one_site_with_rows_is_enough_and_an_app_gets_zeros(tmp_pa
     assert found.value == pytest.approx(np.nanmean(pd.to_numeric(SITES["county"]["age"])))
     with pytest.raises(AnabranchError, match="no site has a complete row"):
         anabranch.simulate_analysis([without("age")], GLM)
+
+
+TABLE_ONE = {"kind": "table1", "group": "died", "columns": ["cost"], "categories": {"died": [0, 1]}}
+
+
+def limited(folder, rows, privacy):
+    """The site.yaml of a site with these rows."""
+    rows.to_csv(folder / "rows.csv", index=False)
+    (folder / "site.yaml").write_text(
+        f"data: {{train: rows.csv}}\nanalyses: {{train: {{table1: [died, cost]}}}}\nprivacy: {{{privacy}}}\n")
+    return folder / "site.yaml"
+
+
+@pytest.mark.parametrize("privacy, asked", [
+    ("min_cell: 130", TABLE_ONE), ("min_pooled_cell: 141", {"kind": "table1", "columns": ["cost"]})])
+def test_a_site_that_leaves_out_every_group_does_not_count_toward_the_three_sites(privacy, asked, tmp_path):
+    sites = SITES | {"county": limited(tmp_path, SITES["county"], privacy)}
+    with pytest.raises(AnabranchError, match="needs 3 sites that add rows to Table 1, and county has"):
+        anabranch.simulate_analysis(sites, asked, masked=True)
+
+
+def test_table_1_does_not_rest_on_a_site_that_leaves_out_every_group(tmp_path):
+    sites = SITES | {"clinic": limited(tmp_path, SITES["county"][:12], "min_cell: 12")}
+    with pytest.warns(AnabranchWarning) as warned:
+        found = anabranch.simulate_analysis(sites, TABLE_ONE, masked=True)
+    assert any("clinic has no group with enough rows" in str(each.message) for each in warned)
+    assert found.sites == sorted(SITES) and set(found.table["approximate"]) == {"rows left out"}
+    assert found.value["cost"]["all"]["mean"] == pytest.approx(pd.concat(SITES.values())["cost"].mean())
+
+
+@pytest.mark.full
+@pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")
+def test_a_site_that_keeps_one_group_still_counts(tmp_path):
+    kept = SITES["county"]["died"].value_counts().max()
+    sites = SITES | {"county": limited(tmp_path, SITES["county"], f"min_cell: {kept}")}
+    found = anabranch.simulate_analysis(sites, TABLE_ONE, masked=True)
+    assert (found.sites, found.nobs) == (sorted(SITES), kept + 800)
+
+    with pytest.raises(AnabranchError, match="no site has enough rows in any group"):
+        anabranch.simulate_analysis([limited(tmp_path, SITES["county"], f"min_cell: {kept + 1}")], TABLE_ONE)

@@ -39,7 +39,7 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
         return known | {"error": outcome["error"]}
     fit, known["notes"] = outcome["result"], versions.notes(analysis)
     if empty:
-        known["notes"].append(roll_call.note(empty, bool(analysis.preparation.criteria)))
+        known["notes"].append(roll_call.note(analysis, empty))
     if "flow" in fit and "nobs" in fit:
         known["flow"], more = _flow(analysis, fit)
         known["notes"] += more

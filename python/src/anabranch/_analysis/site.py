@@ -6,8 +6,8 @@ from __future__ import annotations
 import pathlib
 from collections.abc import Callable, Mapping
 
-from anabranch._analysis import cox, kaplan_meier, kinds, roll_call
-from anabranch._analysis.definition import Analysis
+from anabranch._analysis import cox, kaplan_meier, kinds, roll_call, table_one
+from anabranch._analysis.definition import TABLE_ONE, Analysis
 from anabranch._analysis.limits import Limits
 from anabranch._analysis.own_analysis import Analyze
 from anabranch._analysis.program import Replay
@@ -66,16 +66,18 @@ class AnalysisSite:
                                  "every site: resume the run without this site")
         else:  # it sends only their number
             _require_rows(max(rows.dropped + sum(rows.excluded), 1), min_rows, "the table")
-        self._has_rows, self._first = bool(len(rows)), roll_call.sums_of(analysis)
+        self._first = roll_call.sums_of(analysis)
         self._empty: list[str] = []
         self._grouped: list[str] = []
         self._given, self._subsets = (analysis, rows, limits, analyze), subsets
         # Its own checks do not depend on which of the sites it is.
         self._analysis = kinds.with_any_sites(analysis)
         self._name = self._analysis.categories.get(SITE, [""])[0]
-        own = kinds.limits_for(analysis, limits)
-        self.is_grouped = any(kind.is_grouped(self._analysis, rows.at_site(self._analysis, self._name), own)
-                              for kind in (kaplan_meier, cox))
+        own = self._analysis, rows.at_site(self._analysis, self._name), kinds.limits_for(analysis, limits)
+        self.is_grouped = any(kind.is_grouped(*own) for kind in (kaplan_meier, cox))
+        kept = sum(map(len, table_one.kept_groups(*own))) if analysis.kind == TABLE_ONE else len(rows)
+        # A site that is called empty has no category of "@site" for its rows. Masks hide nothing then anyway.
+        self._has_rows = bool(len(rows) if analysis.is_by_site else kept)
         self._table, self._replay, self._after_step = rows.digest(), self._start(), after_step
         self._knows_sites, self._max_memory = not analysis.is_by_site, max_memory
 
@@ -139,7 +141,7 @@ class AnalysisSite:
         if self._first and len(sums) and self.cohort:
             self._empty = roll_call.empty_sites(sums[0], self.cohort)
             self._grouped = roll_call.grouped_sites(sums[0], self.cohort)
-            roll_call.require_enough(self._empty, self.cohort, self._is_masked)
+            roll_call.require_enough(self._analysis, self._empty, self.cohort, self._is_masked)
             if not self._knows_sites:
                 self._analysis = self._given[0].at_sites(sorted(set(self.cohort) - set(self._empty)))
                 require_room(kinds.memory_of(self._analysis), len(self._given[1]), self._max_memory)

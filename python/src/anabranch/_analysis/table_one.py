@@ -20,7 +20,6 @@ from anabranch._totals.quantiles import CUTS, FIRST_CUTS, QuantileSearch
 from anabranch._totals.small_cells import (
     DEFAULT_MIN_CELL,
     GroupedRanks,
-    is_small,
     rounded_ranks,
     without_small_categories,
 )
@@ -82,13 +81,21 @@ class _Cell:
         return sent
 
 
-def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
-    # As in statistics, a site that has set a limit hides its small counts instead of refusing.
-    cell, names = limits.min_cell or limits.min_pooled or 1, analysis["columns"]
+def _least_count(limits: Limits) -> int:
+    """As in statistics, a site that has set a limit hides its small counts instead of refusing."""
+    return limits.min_cell or limits.min_pooled or 1
+
+
+def kept_groups(analysis: Analysis, rows: Rows, limits: Limits) -> list[Array]:
+    """Returns the indices of each group's rows, or none for a group that the site leaves out."""
     group = rows[analysis["group"]] if analysis["group"] else np.zeros(len(rows))
     members = [np.flatnonzero(group == index) for index in range(len(groups_of(analysis)))]
-    has_left_out = bool(is_small(np.array(list(map(len, members))), cell).any())
-    members = [each[:0] if len(each) < cell else each for each in members]
+    return [each[:0] if len(each) < _least_count(limits) else each for each in members]
+
+
+def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
+    cell, names, members = _least_count(limits), analysis["columns"], kept_groups(analysis, rows, limits)
+    has_left_out = sum(map(len, members)) < len(rows)
     sizes, dropped, present = yield from _margins(analysis, rows, members, limits, cell)
     least = 1 if limits.own == 1 == cell or not limits.checks_design else max(cell, FEWEST_VALUES)
     tables, cells, reduced = {}, {}, []

@@ -147,8 +147,8 @@ def _notes(fit: Document, values: Document, sparse: Sequence[str]) -> Iterator[s
         return listed([name for name, column in fit["columns"].items() if column.get(key)])
 
     if fit["left_out"]:
-        yield (f"{fit['left_out']} of the sites left out a group with only a few rows, to keep their limits. "
-               "No count includes these rows")
+        yield (f"{fit['left_out']} of the sites left out one or more whole groups, which have fewer rows "
+               "there than the site's limit. No count includes these rows")
     if names := having("reduced"):
         yield (f"sites withheld some values of {names} to keep their limits. The table describes the other "
                "values, and its counts of missing values may be too high")
