@@ -184,6 +184,17 @@ def test_provenance_lacks_the_size_of_a_subset_that_may_never_be_remembered(fold
     assert SiteStatistics(paths["train"], query_of("train", "age", None, None, where)).shared_rows == rows
 
 
+@pytest.mark.parametrize("key", ["min_cell", "min_pooled_cell"])
+@pytest.mark.parametrize(("cut", "rows"), [(90, 100), (91, None)])
+def test_provenance_lacks_a_count_that_would_show_a_left_out_group(folder, key, cut, rows):
+    analysis = {"kind": "table1", "group": "old", "columns": "lab",
+                "derive": {"old": {"cut": "age", "at": cut}}}
+    task = {"input": Analysis.of(analysis).run_input(), "max_memory": None, "min_cell": None, key: 10}
+    with mock.patch.object(AnalysisSite, "take_part", full_disk), pytest.raises(OSError):
+        analysis_runs.analyze(None, folder, task, {"train": folder / "rows.csv"}, PrivacyFloor(), None)
+    assert documents.read(folder / provenance.INPUTS)["rows"] == rows
+
+
 @pytest.mark.parametrize("limits", [Limits(), Limits(is_masked=False), Limits(5)])
 def test_the_flow_has_no_small_count(limits):
     sites = tables(1, {"a": 200, "b": 300, "c": 400})

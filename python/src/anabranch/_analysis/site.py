@@ -76,6 +76,7 @@ class AnalysisSite:
         own = self._analysis, rows.at_site(self._analysis, self._name), kinds.limits_for(analysis, limits)
         self.is_grouped = any(kind.is_grouped(*own) for kind in (kaplan_meier, cox))
         kept = sum(map(len, table_one.kept_groups(*own))) if analysis.kind == TABLE_ONE else len(rows)
+        self.leaves_out_rows = kept < len(rows)
         # A site that is called empty has no category of "@site" for its rows. Masks hide nothing then anyway.
         self._has_rows = bool(len(rows) if analysis.is_by_site else kept)
         self._table, self._replay, self._after_step = rows.digest(), self._start(), after_step

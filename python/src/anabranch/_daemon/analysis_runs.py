@@ -71,7 +71,7 @@ def analyze(invitation: Invitation, folder: pathlib.Path, task: Document, paths:
     site = AnalysisSite(analysis, rows, limits, floor.min_rows, generator, require_budget,
                         _subsets(task, paths, analysis, analysis.dataset), limit)
     # The size of a subset may leave only once the site has remembered that subset.
-    is_secret = (is_masked or analysis.preparation.criteria
+    is_secret = (is_masked or analysis.preparation.criteria or site.leaves_out_rows
                  or analysis.kind == KAPLAN_MEIER and site.is_grouped
                  or len(rows) < (limits.min_cell or limits.min_pooled or 1))
     provenance.note_inputs(folder, [analysis.dataset], read_at, None if is_secret else len(rows))
