@@ -111,6 +111,7 @@ def test_withheld_values_are_marked_and_their_tests_are_called_biased(tmp_path):
     assert "approximate" not in exact.table and not exact.notes
     assert "the p-value and SMD of 'grade' can be biased" in result.summary()
     assert marks(result) == {name: "values withheld" * name.startswith("grade") for name in marks(result)}
+    assert [own.get("approximate") for own in result.value.values()] == ["values withheld", None]
     result.to_csv(tmp_path / "table.csv")
     assert pd.read_csv(tmp_path / "table.csv").approximate.notna().sum() == 5
 
@@ -129,6 +130,7 @@ def test_grouped_values_mark_only_the_quartiles():
     rows = graded([[40, 40, 40], [20, 20, 20]]).assign(age=lambda rows: np.sqrt(rows.index))
     result = table_one({"a": rows}, "died", ["age"], Limits(10))
     assert marks(result) == {"rows": "", "age, mean (SD)": "", "age, median [Q1, Q3]": "values grouped"}
+    assert result.value["age"]["approximate"] == "values grouped"
     assert "biased" not in result.summary()
 
 
@@ -155,6 +157,6 @@ def test_a_result_that_was_stored_without_marks_gets_them(group):
     current = report(defined(asked), outcome | {"empty": ["c"]}, ["a", "b", "c"])
     stored = json.loads(json.dumps(current))
     stored["notes"] = [note for note in stored["notes"] if "biased" not in note]
-    for row in stored["table"]:
+    for row in *stored["table"], *stored["values"].values():
         del row["approximate"]
     assert result_from(stored)._document == current

@@ -106,7 +106,8 @@ def with_current_notes(document: Document) -> Document:
         empty = document["empty_sites"]
         current = report(analysis_of(document), {"result": document["fit"], "empty": empty},
                          [*document["sites"], *empty])
-        return document | {key: current[key] for key in ("table", "flow", "notes") if key in current}
+        return document | {key: current[key] for key in ("table", "values", "flow", "notes")
+                           if key in current}
     if "version" in document or "error" in document:
         return document
     current = report(analysis_of(document), {"result": document["fit"]}, document["sites"])

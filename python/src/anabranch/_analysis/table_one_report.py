@@ -57,6 +57,8 @@ def report(analysis: Analysis, fit: Document) -> Document:
         marks += [_changes(fit, column, label == f"{name}, {MEDIAN}") for label, _ in lines]
         *own, overall = ({"missing": absent, **each} for absent, each in zip(missing, numbers, strict=True))
         values[name] = {**tests, "groups": dict(zip(groups, own, strict=True)), ALL: overall}
+        if changes := _changes(fit, column, "moments" in column):
+            values[name]["approximate"] = changes
     blank = dict.fromkeys(["variable", *titles, *["SMD", "p"] * bool(groups)], "")
     if any(marks):  # an exported table is read without the warnings
         table = [row | {"approximate": mark} for row, mark in zip(table, marks, strict=True)]
