@@ -126,6 +126,12 @@ def test_a_group_that_a_site_leaves_out_marks_every_number():
     assert "the p-value and SMD of 'grade', 'sex' can be biased" in result.summary()
 
 
+def test_a_raised_count_of_dropped_rows_is_called_what_the_table_calls_it():
+    rows = graded([[40, 40, 40], [20, 20, 22]])
+    result = table_one({"a": rows.assign(died=rows.died[:-2])}, "died", ["sex"], Limits(10))
+    assert result.dropped == 10 and "a few rows without a group" in result.summary()
+
+
 def test_grouped_values_mark_only_the_quartiles():
     rows = graded([[40, 40, 40], [20, 20, 20]]).assign(age=lambda rows: np.sqrt(rows.index))
     result = table_one({"a": rows}, "died", ["age"], Limits(10))

@@ -50,7 +50,8 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
                          for row in known["flow"][1:]]
         known["notes"] += more
     if raised := fit.get("dropped", [0, 0])[1]:
-        known["notes"].append(f"{raised} of the sites dropped only a few incomplete rows and reported their "
+        which = "rows without a group" if analysis.kind == TABLE_ONE else "incomplete rows"
+        known["notes"].append(f"{raised} of the sites dropped only a few {which} and reported their "
                               "privacy.min_cell instead, so the number of dropped rows is too high")
     grouped = outcome.get("grouped", [])
     if count := fit.get("grouped"):  # of a shared baseline
