@@ -22,7 +22,7 @@ def sums_of(analysis: Analysis) -> int:
 
 def request(cohort: Sequence[str], site: str, has_rows: bool, is_grouped: bool = False) -> Request:
     own = IS_GROUPED if is_grouped else HAS_ROWS if has_rows else IS_EMPTY
-    return Request("whether the site has a complete row",
+    return Request("whether the site adds any rows",
                    [counts([own * (name == site) for name in sorted(cohort)])])
 
 
