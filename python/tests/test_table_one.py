@@ -119,6 +119,40 @@ def test_withheld_values_are_marked_and_their_tests_are_called_biased(tmp_path):
     assert marks(ungrouped)["grade: low"] == "values withheld" and "biased" not in ungrouped.summary()
 
 
+def test_values_that_every_site_withholds_do_not_pass_for_missing_ones():
+    ages = {"a": np.arange(40.0, 70), "b": [51, 51, 40, 44, 49, 49, 70, 34]}
+    result = table_one({name: pd.DataFrame({"age": own}) for name, own in ages.items()}, "@site", ["age"],
+                       {"a": Limits(), "b": Limits(8)})
+    assert result.value["age"]["groups"]["b"]["missing"] == 8
+    assert marks(result)["age, missing"] == "values withheld" and "withheld some values" in result.summary()
+
+
+@pytest.mark.parametrize("seed", range(60))
+def test_every_row_that_differs_from_that_of_the_pooled_rows_is_marked(seed):
+    rng, group = np.random.default_rng(seed), [None, "died", "@site"][seed % 3]
+    sites = {name: pd.DataFrame({
+        "died": rng.random(size) < 0.3, "visits": rng.poisson(rng.choice([0.2, 3]), size),
+        "age": np.where(rng.random(size) < rng.choice([0, 0.2, 0.8]), np.nan, rng.integers(30, 80, size)),
+        "grade": rng.choice(LEVELS["grade"], size, p=[0.6, 0.3, 0.1])}).astype({"died": int})
+        for name, size in zip("abc", rng.integers([25, 8, 3], [60, 25, 12]), strict=True)}
+    limits = {name: Limits(int(rng.choice([1, 5, 8]))) for name in sites}
+    result = table_one(sites, group, ["age", "visits", "grade"], limits)
+    rows = pd.concat(own.assign(**{"@site": name}) for name, own in sites.items())
+    marked = marks(result) if "approximate" in result.table else {}
+
+    for name, own in result.value.items():
+        parts = [rows[rows[group].astype(str) == each] for each in own["groups"]]
+        for found, part in zip([*own["groups"].values(), own["all"]], [*parts, rows], strict=True):
+            values = part[name].dropna()
+            exact = {"missing": len(part) - len(values)} | (
+                {"counts": [(values == each).sum() for each in LEVELS[name]]} if name in LEVELS
+                else values.describe().to_dict())
+            for key, number in found.items():
+                if (np.nan if number is None else number) != pytest.approx(exact[key], 1e-7, 1e-7, True):
+                    label = "n (%)" if name in LEVELS else "median [Q1, Q3]" if "%" in key else "mean (SD)"
+                    assert own.get("approximate") and marked[f"{name}, {label}"] and result.notes, (name, key)
+
+
 def test_a_group_that_a_site_leaves_out_marks_every_number():
     sites = {"a": graded([[30, 30, 30], [10, 10, 10]]), "b": graded([[40, 40, 40], [0, 0, 8]])}
     result = table_one(sites, "died", ["grade", "sex"], {"a": Limits(), "b": Limits(10)})

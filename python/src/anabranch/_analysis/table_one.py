@@ -106,10 +106,12 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
             tables[name] = [without_small_categories(own, len(each), cell)
                             for own, each in zip(true, members, strict=True)]
             reduced.append(not np.array_equal(true, tables[name]))
-        else:  # the sums of a few values would show them
-            cells[name] = [_Cell(rows[name][each if count >= DEFAULT_MIN_CELL else each[:0]], least, cell)
-                           for each, count in zip(members, pooled, strict=True)]
-            reduced.append(any(each.is_reduced for each in cells[name]))
+        else:
+            kept = [_Cell(rows[name][each], least, cell) for each in members]
+            reduced.append(any(each.is_reduced for each in kept))
+            # The sums of a few values would show them.
+            cells[name] = [each if count >= DEFAULT_MIN_CELL else _Cell(np.zeros(0), least, cell)
+                           for each, count in zip(kept, pooled, strict=True)]
     numeric = [each for own in cells.values() for each in own]
     flags, numbers, sums, squares, *counted = yield Request("counts, sums and sums of squares by group", [
         counts([has_left_out, *reduced]), counts([len(each.values) for each in numeric]),

@@ -71,9 +71,14 @@ def report(analysis: Analysis, fit: Document) -> Document:
 
 def _changes(fit: Document, column: Document, has_quartiles: bool) -> str:
     """Says how the sites' limits have changed one row of the table."""
-    changes = {"rows left out": fit["left_out"], "values withheld": column.get("reduced"),
+    changes = {"rows left out": fit["left_out"], "values withheld": column.get("reduced") or _has_few(column),
                "values grouped": has_quartiles and column["grouped"]}
     return ", ".join(text for text, applies in changes.items() if applies)
+
+
+def _has_few(column: Document) -> bool:
+    """Whether a group has so few values of a numeric column that no site has sent them."""
+    return "moments" in column and any(0 < count < DEFAULT_MIN_CELL for count in column["present"])
 
 
 def _share(count: int, whole: int) -> str:
@@ -162,8 +167,7 @@ def _notes(fit: Document, values: Document, sparse: Sequence[str]) -> Iterator[s
     if names := having("grouped"):
         yield (f"sites grouped values of {names} to keep their limits, so each such site can move a quartile "
                "by fewer rows than its limit for each group")
-    if names := listed([name for name, column in fit["columns"].items() if "moments" in column and any(
-            0 < count < DEFAULT_MIN_CELL for count in column["present"])]):
+    if names := listed([name for name, column in fit["columns"].items() if _has_few(column)]):
         yield f"a group has fewer than {DEFAULT_MIN_CELL} values of {names}, so the table leaves them out"
     if sparse:
         yield f"an expected count of {listed(sparse)} is below {FEWEST_EXPECTED}, so its p-value is inexact"
