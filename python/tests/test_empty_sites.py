@@ -89,7 +89,8 @@ def limited(folder, rows, privacy):
     """The site.yaml of a site with these rows."""
     rows.to_csv(folder / "rows.csv", index=False)
     (folder / "site.yaml").write_text(
-        f"data: {{train: rows.csv}}\nanalyses: {{train: {{table1: [died, cost]}}}}\nprivacy: {{{privacy}}}\n")
+        f"data: {{train: rows.csv}}\nanalyses: {{train: {{table1: [died, cost]}}}}\n"
+        f"privacy: {{allow_site_totals: true, {privacy}}}\n")
     return folder / "site.yaml"
 
 
@@ -101,13 +102,18 @@ def test_a_site_that_leaves_out_every_group_does_not_count_toward_the_three_site
         anabranch.simulate_analysis(sites, asked, masked=True)
 
 
-def test_table_1_does_not_rest_on_a_site_that_leaves_out_every_group(tmp_path):
-    sites = SITES | {"clinic": limited(tmp_path, SITES["county"][:12], "min_cell: 12")}
+@pytest.mark.parametrize("asked", [
+    TABLE_ONE,
+    pytest.param({"kind": "table1", "group": "@site", "columns": ["cost"]}, marks=pytest.mark.full),
+    pytest.param(TABLE_ONE | {"columns": ["cost", "@site"]}, marks=pytest.mark.full)])
+def test_table_1_does_not_rest_on_a_site_that_leaves_out_every_group(asked, tmp_path):
+    sites = SITES | {"clinic": limited(tmp_path, SITES["county"][:12], "min_cell: 13")}
     with pytest.warns(AnabranchWarning) as warned:
-        found = anabranch.simulate_analysis(sites, TABLE_ONE, masked=True)
-    assert any("clinic has no group with enough rows" in str(each.message) for each in warned)
+        found = anabranch.simulate_analysis(sites, asked, masked=True)
+    assert any("clinic has too few rows" in str(each.message) for each in warned)
     assert found.sites == sorted(SITES) and set(found.table["approximate"]) == {"rows left out"}
     assert found.value["cost"]["all"]["mean"] == pytest.approx(pd.concat(SITES.values())["cost"].mean())
+    assert "clinic" not in found.table.to_csv()
 
 
 @pytest.mark.full
@@ -118,5 +124,6 @@ def test_a_site_that_keeps_one_group_still_counts(tmp_path):
     found = anabranch.simulate_analysis(sites, TABLE_ONE, masked=True)
     assert (found.sites, found.nobs) == (sorted(SITES), kept + 800)
 
-    with pytest.raises(AnabranchError, match="no site has enough rows in any group"):
-        anabranch.simulate_analysis([limited(tmp_path, SITES["county"], f"min_cell: {kept + 1}")], TABLE_ONE)
+    with pytest.raises(AnabranchError, match="county has too few rows in each group"):
+        anabranch.simulate_analysis(
+            {"county": limited(tmp_path, SITES["county"], f"min_cell: {kept + 1}")}, TABLE_ONE)

@@ -8,11 +8,12 @@ from collections.abc import Sequence
 from anabranch._analysis.definition import TABLE_ONE, Analysis
 from anabranch._analysis.program import Request, counts
 from anabranch._base.shareable import ShareableError
+from anabranch._tables.preparation import SITE
 from anabranch._totals.digits import FEWEST_MASKED
 from anabranch.privacy.exact_sums import Runs, integers
 
 HAS_ROWS, IS_EMPTY, IS_GROUPED = 1, 2, 3  # the last from version 3 on
-SMALL_GROUPS = "choose fewer groups or wider criteria, and check that their columns are measured there"
+MORE_ROWS = "check that the columns are measured there, widen any groups or criteria, or ask for lower limits"
 
 
 def sums_of(analysis: Analysis) -> int:
@@ -44,13 +45,12 @@ def _answering(wanted: int, runs: Runs, cohort: Sequence[str]) -> list[str]:
 def require_enough(analysis: Analysis, empty: Sequence[str], cohort: Sequence[str], is_masked: bool) -> None:
     """A site that adds only zeros hides nobody's numbers."""
     if len(empty) == len(cohort):
-        raise ShareableError(f"no site has enough rows in any group (privacy.min_cell): {SMALL_GROUPS}"
-                             if analysis.kind == TABLE_ONE else
+        raise ShareableError(f"{_too_few(analysis, empty)}: {MORE_ROWS}" if analysis.kind == TABLE_ONE else
                              "no site has a complete row: leave out the columns that are not measured")
     if is_masked and empty and len(cohort) - len(empty) < FEWEST_MASKED:
         if analysis.kind == TABLE_ONE:
             raise ShareableError(f"secure aggregation needs {FEWEST_MASKED} sites that add rows to Table 1, "
-                                 f"and {_without_groups(empty)}: add sites, or {SMALL_GROUPS}")
+                                 f"and {_too_few(analysis, empty)}: add sites, {MORE_ROWS}")
         raise ShareableError(f"secure aggregation needs {FEWEST_MASKED} sites with complete rows, and "
                              f"{_subject(empty)} none: add sites, or leave out the columns that are not "
                              "measured there")
@@ -58,8 +58,8 @@ def require_enough(analysis: Analysis, empty: Sequence[str], cohort: Sequence[st
 
 def note(analysis: Analysis, empty: Sequence[str]) -> str:
     if analysis.kind == TABLE_ONE:
-        return (f"{_without_groups(empty)}, so the table rests on the other sites. To change that, "
-                f"{SMALL_GROUPS}")
+        return (f"{_too_few(analysis, empty)}, so the table rests on the other sites. To change that, "
+                f"{MORE_ROWS}")
     if analysis.preparation.criteria:
         return (f"{_subject(empty)} no complete row that meets the criteria, so the result rests on the "
                 "other sites. Check that the columns are measured there, with the same values and units")
@@ -67,9 +67,10 @@ def note(analysis: Analysis, empty: Sequence[str]) -> str:
             "leave out the columns that are not measured there")
 
 
-def _without_groups(sites: Sequence[str]) -> str:
+def _too_few(analysis: Analysis, sites: Sequence[str]) -> str:
     """The first sum does not tell a site without rows from one that leaves them all out."""
-    return f"{_subject(sites)} no group with enough rows (privacy.min_cell)"
+    each = " in each group" * (analysis["group"] not in (None, SITE))
+    return f"{_subject(sites)} too few rows{each} for the privacy limits there"
 
 
 def _subject(sites: Sequence[str]) -> str:

@@ -76,15 +76,15 @@ class AnalysisSite:
         own = self._analysis, rows.at_site(self._analysis, self._name), kinds.limits_for(analysis, limits)
         self.is_grouped = any(kind.is_grouped(*own) for kind in (kaplan_meier, cox))
         kept = sum(map(len, table_one.kept_groups(*own))) if analysis.kind == TABLE_ONE else len(rows)
-        self.leaves_out_rows = kept < len(rows)
-        # A site that is called empty has no category of "@site" for its rows. Masks hide nothing then anyway.
-        self._has_rows = bool(len(rows) if analysis.is_by_site else kept)
+        self._has_rows, self.leaves_out_rows = bool(kept), kept < len(rows)
         self._table, self._replay, self._after_step = rows.digest(), self._start(), after_step
         self._knows_sites, self._max_memory = not analysis.is_by_site, max_memory
 
     def _start(self) -> Replay:
         _, rows, limits, analyze = self._given
-        return kinds.start(self._analysis, rows.at_site(self._analysis, self._name), limits, analyze)
+        # An empty site has no category of its own, and leaves out its rows under any.
+        name = self._name if self._has_rows else self._analysis.categories.get(SITE, [""])[0]
+        return kinds.start(self._analysis, rows.at_site(self._analysis, name), limits, analyze)
 
     def take_part(self, invitation: Invitation, folder: pathlib.Path, floor: PrivacyFloor, console: Console
                   ) -> Document:
