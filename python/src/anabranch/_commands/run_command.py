@@ -64,8 +64,7 @@ def _parser() -> argparse.ArgumentParser:
     submit.add_argument("app", metavar="APP", help="the app's folder")
     statistics = add(_statistics, "summarize a table at the sites, and wait for the result", takes_run=False)
     add_columns(statistics)
-    analyze = add(_analyze, "fit a regression, a survival model or boosted trees, and wait for the result",
-                  takes_run=False)
+    analyze = add(_analyze, "fit a model or compute Table 1, and wait for the result", takes_run=False)
     analyze.add_argument("file", metavar="FILE", help="the analysis, as YAML")
     analyze.add_argument("--app", metavar="APP", help="for the kind app, the app that defines the analysis")
     evaluate = add(_evaluate, "have the sites score models, and wait for the result", takes_run=False)
