@@ -119,6 +119,16 @@ def test_withheld_values_are_marked_and_their_tests_are_called_biased(tmp_path):
     assert marks(ungrouped)["grade: low"] == "values withheld" and "biased" not in ungrouped.summary()
 
 
+@pytest.mark.parametrize(("small", "names"), [
+    ([[40, 40, 9], [20, 20, 9]], "'grade'"), ([[40, 40, 40], [0, 0, 8]], "'grade', 'sex'")])
+def test_it_warns_if_too_few_sites_may_remain_for_masks_to_hide_them(small, names):
+    large, warning = graded([[40, 40, 40], [20, 20, 20]]), f"of {names} may come from fewer than 3 sites"
+    sites = {"a": large, "b": large, "c": graded(small)}
+    assert warning in table_one(sites, "died", ["grade", "sex"], Limits(10)).summary()
+    assert "may come from" not in table_one(sites | {"d": large}, "died", ["grade", "sex"],
+                                            Limits(10)).summary()
+
+
 def test_values_that_every_site_withholds_do_not_pass_for_missing_ones():
     ages = {"a": np.arange(40.0, 70), "b": [51, 51, 40, 44, 49, 49, 70, 34]}
     result = table_one({name: pd.DataFrame({"age": own}) for name, own in ages.items()}, "@site", ["age"],

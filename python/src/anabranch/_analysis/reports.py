@@ -60,6 +60,8 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
                               "twice the estimate. With baseline: stratified, no site groups its times")
     own = (_kaplan_meier(analysis, fit, grouped) if analysis.kind == KAPLAN_MEIER
            else _REPORTS[analysis.kind](analysis, fit))
+    if analysis.kind == TABLE_ONE:
+        own["notes"] += table_one_report.notes_on_masks(analysis, fit, len(known["sites"]))
     if analysis.kind in (GLM, COX):
         own |= _by_site(analysis, fit, own, len(known["sites"]))
         own["term_tests"] = site_effects.wald_by_term(analysis, fit, own["df"])

@@ -16,6 +16,8 @@ from anabranch._analysis.limits import listed
 from anabranch._analysis.table_one import groups_of
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._tables.preparation import SITE
+from anabranch._totals.digits import FEWEST_MASKED
 from anabranch._totals.small_cells import DEFAULT_MIN_CELL
 
 ALL = "all"
@@ -67,6 +69,15 @@ def report(analysis: Analysis, fit: Document) -> Document:
                                       * bool(groups))]
     return {"title": "Table 1" + f" by {analysis['group']}" * bool(groups), "facts": facts, "values": values,
             "table": [blank | row for row in table], "notes": list(_notes(fit, values, sparse))}
+
+
+def notes_on_masks(analysis: Analysis, fit: Document, sites: int) -> list[str]:
+    """The sums tell how many sites have withheld something, but not whether they have sent the rest."""
+    names = [name for name, column in fit["columns"].items()
+             if sites - column["reduced"] - fit["left_out"] < FEWEST_MASKED <= sites]
+    return [f"the numbers of {listed(names)} may come from fewer than {FEWEST_MASKED} sites, in some or all "
+            "groups, because of what the others withheld. Secure aggregation does not hide so few sites"
+            ] if names and analysis["group"] != SITE else []
 
 
 def _changes(fit: Document, column: Document, has_quartiles: bool) -> str:
