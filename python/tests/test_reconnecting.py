@@ -143,13 +143,17 @@ def test_a_check_in_arrives_if_every_second_connection_is_cut(link, monkeypatch)
         assert retried(lambda: own.check_in({}) is None)
 
 
-@pytest.mark.parametrize("restored", [["old", "newest"], ["a", "b", "newest"], ["a", "b", "c", "newest"]])
-def test_after_a_restore_a_site_reads_only_the_newest_inbox_and_reports_again(link, tmp_path, restored):
+@pytest.mark.parametrize(("restored", "patience"), [
+    (["old", "newest"], 1), (["a", "b", "newest"], 1), (["a", "b", "c", "newest"], 1),
+    (["a", "b", "newest"], 30)])  # the consumer reconnects before it is replaced
+def test_after_a_restore_a_site_reads_only_the_newest_inbox_and_reports_again(
+        link, tmp_path, monkeypatch, restored, patience):
     def received():
         inbox = box.poll(0.1)
         box.report({"runs": {}, "maxRuns": 7})
         return inbox
 
+    monkeypatch.setattr(renewal, "FIRST_SECONDS", patience)
     link.broker.offer(1, 2, 3)
     with contextlib.closing(mailbox.Mailbox(link.invitation, SentLog(tmp_path))) as box:
         assert retried(received)["mark"] == 3

@@ -34,7 +34,7 @@ class Mailbox:
         self._outbox = f"{invitation.federation}-runs.outbox-{name}"
         self._cluster = Cluster(invitation)
         self._reader: Follower | None = None
-        self._renewals = 0  # of the reader, when it has last looked for the newest record
+        self._outages = 0  # of the reader, when it has last looked for the newest record
         self._offset = 0  # of the newest inbox
         self._uids: list[str] = []  # of the runs in the last inbox
         self._has_logged_in = False
@@ -75,7 +75,7 @@ class Mailbox:
         records = self._reader.poll(seconds)
         if len(self._producer) and time.monotonic() > self._sent_at + DELIVERY_SECONDS:
             raise self._cluster.away()
-        has_reconnected = self._renewals != self._reader.renewal.count and (records or self._reader.is_at_end)
+        has_reconnected = self._outages < self._reader.renewal.outages and (records or self._reader.is_at_end)
         # A restored topic may be read from its beginning, and an old list would end the newer runs.
         if has_reconnected or records and records[0].offset < self._offset:
             self._replace_producer()
@@ -122,7 +122,7 @@ class Mailbox:
         return self._reader is not None
 
     def _begin(self, reader: Follower) -> None:
-        self._renewals, self._offset = reader.renewal.count, max(0, reader.end(0) - 1)
+        self._outages, self._offset = reader.renewal.outages, max(0, reader.end(0) - 1)
         reader.begin_at({0: self._offset})
 
     def report(self, fields: documents.Document) -> None:

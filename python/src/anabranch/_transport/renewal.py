@@ -40,6 +40,7 @@ class Renewal:
     """The error callback of one consumer and its replacements.
 
     count: of the replacements
+    outages: how many failures have ended in a replacement, or in an answer to the same consumer
     is_stalled: whether a replacement has failed too, and no broker has answered since
     """
 
@@ -48,7 +49,7 @@ class Renewal:
         self._has_just_failed = False
         self._unanswered = 0  # replacements in a row
         self._silent_since = time.monotonic()
-        self.count = 0
+        self.count = self.outages = 0
 
     def __call__(self, error: KafkaError) -> None:
         self._heard(error)
@@ -69,6 +70,7 @@ class Renewal:
     def is_due(self, has_answer: bool) -> bool:
         """Call it after each poll. has_answer: whether that has brought a record or a partition's end"""
         if has_answer:
+            self.outages += bool(self._due)
             self._unanswered, self._due, self._silent_since = 0, 0.0, time.monotonic()
         if self._has_just_failed and not self._due:  # an answer in the same poll may have been prefetched
             self._due = time.monotonic() + min(FIRST_SECONDS * (1 + self._unanswered), LONGEST_SECONDS)
@@ -76,5 +78,6 @@ class Renewal:
         if not self._due or time.monotonic() < self._due:
             return False
         self._due, self._unanswered, self.count = 0.0, self._unanswered + 1, self.count + 1
+        self.outages += 1
         self._silent_since = time.monotonic()
         return True
