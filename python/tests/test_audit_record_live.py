@@ -15,7 +15,7 @@ GLM = {"kind": "glm", "family": "gaussian", "outcome": "stay", "terms": ["age", 
 RULES = "  train: rows.csv\nanalyses: {train: {glm: [stay, age, größe]}}\nstatistics: {train: [age]}\n"
 
 
-def test_the_record_says_who_has_asked_what_and_who_has_seen_each_answer(tmp_path):
+def test_the_record_says_who_has_asked_what_and_who_has_seen_each_answer(tmp_path, request):
     with Consortium(tmp_path) as study:
         study.serve()
         study.invite("east")
@@ -26,6 +26,9 @@ def test_the_record_says_who_has_asked_what_and_who_has_seen_each_answer(tmp_pat
         study.invite("victor", "--role=viewer")
         alice, victor = (anabranch.Runs(invitation=study.home(name) / "own.invite")
                          for name in ("alice", "victor"))
+        # Open connections would go on logging errors, which later tests of memory use would count.
+        for runs in alice, victor:
+            request.addfinalizer(runs._remote.channel.close)
 
         def entries(action):
             return [row for row in study.runs.audit_log() if row["action"] == action]
