@@ -51,8 +51,8 @@ class StampsTest(unittest.TestCase):
         with (self.clone / name).open("a") as file:
             file.write(text)
 
-    def stamps(self):
-        printed = subprocess.check_output([sys.executable, STAMPS, *PARTS], cwd=self.clone, text=True)
+    def stamps(self, parts=PARTS):
+        printed = subprocess.check_output([sys.executable, STAMPS, *parts], cwd=self.clone, text=True)
         return dict(line.split() for line in printed.splitlines())
 
     def invalidated(self):
@@ -79,6 +79,23 @@ class StampsTest(unittest.TestCase):
             with self.subTest(name):
                 self.append(name)
                 self.assertEqual(self.invalidated(), parts)
+
+    def test_files_that_a_part_uses_without_naming_them(self):
+        self.append("udf/src/test/resources/META-INF/services/Extension", "Watchdog")
+        for name, covering, other in [
+            ("python/tests/conftest.py", "python-full:t-z", "endurance:job"),
+            ("python/tests/conftest.py", "xgboost", "java-full"),
+            ("python/tests/test_xgboost_export.py", "xgboost", "study"),
+            ("udf/src/test/java/Watchdog.java", "endurance:job", "study"),
+            ("docs/results/accuracy.md", "endurance:dev/experiments", "endurance:job"),
+            (".ci/endurance/test_faults.py", "run-faults:serve", "python"),
+        ]:
+            with self.subTest(name, part=covering):
+                before = self.stamps([covering, other])
+                self.append(name)
+                after = self.stamps([covering, other])
+                self.assertNotEqual(before[covering], after[covering])
+                self.assertEqual(before[other], after[other])
 
     def test_a_commit_changes_nothing(self):
         self.git("commit", "--no-gpg-sign", "--message=all")
