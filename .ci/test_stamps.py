@@ -97,6 +97,23 @@ class StampsTest(unittest.TestCase):
                 self.assertNotEqual(before[covering], after[covering])
                 self.assertEqual(before[other], after[other])
 
+    def test_the_fault_tests_cover_an_imported_test_but_not_its_pages(self):
+        self.append(".ci/endurance/test_faults.py", "from test_other import start")
+        self.append("python/tests/test_other.py", 'PAGE = "docs/guide.md"')
+        self.invalidated()
+        self.append("docs/guide.md")
+        self.assertNotIn("run-faults:serve", self.invalidated())
+        self.append("python/tests/test_other.py")
+        self.assertIn("run-faults:serve", self.invalidated())
+
+    def test_the_target_of_a_symbolic_link_counts(self):
+        link = self.clone / "job/link"
+        for target in "missing", "also-missing", "src":
+            with self.subTest(target):
+                link.unlink(missing_ok=True)
+                link.symlink_to(target)
+                self.assertEqual(self.invalidated(), PARTS)
+
     def test_a_commit_changes_nothing(self):
         self.git("commit", "--no-gpg-sign", "--message=all")
         self.assertEqual(self.invalidated(), set())
