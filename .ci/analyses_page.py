@@ -21,9 +21,9 @@ from consortium import Consortium  # noqa: E402
 from anabranch._base import documents  # noqa: E402
 from anabranch._questions.analyses import forest_plot  # noqa: E402
 from anabranch._questions.analyses.definition import Analysis  # noqa: E402
-from anabranch._questions.analyses.limits import RELEASED, Limits  # noqa: E402
 from anabranch._questions.analyses.reports import report  # noqa: E402
 from anabranch._questions.analyses.results import result_from  # noqa: E402
+from anabranch._questions.disclosure.limits import RELEASED, Limits  # noqa: E402
 
 MARKUP = "<img src=x onerror=alert(1)>"
 FORMULA = "=cost, in euros, of the stays in the twelve months before the admission"

@@ -23,7 +23,7 @@ from anabranch._base.memory.process import Meter
 from anabranch._protocol.privacy import exact_sums
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.limits import Limits
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.exchange import IS_LAST
 from anabranch._questions.totals.sum_log import SumLog
 

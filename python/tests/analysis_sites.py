@@ -7,10 +7,10 @@ import pytest
 from anabranch._protocol.privacy import exact_sums, masks
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import VERSION, Analysis
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.stored import analyses as stored
 
 pd = pytest.importorskip("pandas")

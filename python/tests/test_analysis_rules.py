@@ -8,11 +8,12 @@ import pytest
 from analysis_sites import CATEGORIES, added, defined, fitted, pd, sums_of, tables
 
 from anabranch import AnabranchError
-from anabranch._questions.analyses import design, isolation, kinds, program
+from anabranch._questions.analyses import design, isolation, kinds
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.given import read_analysis
-from anabranch._questions.analyses.limits import Limits
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.stored import analyses as stored
+from anabranch._questions.totals import program
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.policy.site_rules import objection
 from anabranch._site.question_text import words_of

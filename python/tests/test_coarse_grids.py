@@ -9,9 +9,9 @@ from analysis_sites import defined, fitted, pd, sums_of
 from tiers import size
 
 from anabranch import AnabranchError
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
+from anabranch._questions.disclosure.limits import Limits
 
 lifelines = pytest.importorskip("lifelines")
 CURVE = {"kind": "kaplan-meier", "time": "days", "event": "died"}

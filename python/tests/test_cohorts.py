@@ -12,12 +12,12 @@ from anabranch import AnabranchError, AnabranchWarning, PrivacyFloor
 from anabranch._questions.analyses import kinds, scoring
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.given import read_analysis
-from anabranch._questions.analyses.limits import NO_LIMITS, Limits
 from anabranch._questions.analyses.prediction import FittedModel
-from anabranch._questions.analyses.program import Request
 from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals import layout_sums
 from anabranch._questions.totals.prepared_query import query_of, read_query
+from anabranch._questions.totals.program import Request
 from anabranch._questions.totals.statistics import SiteStatistics, layout_of
 from anabranch._questions.totals.summary import summarize
 from anabranch._tables.table_format import declared

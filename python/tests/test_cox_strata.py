@@ -7,7 +7,7 @@ from analysis_sites import CATEGORIES, fitted, pd, tables
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses.concordance import pairs
-from anabranch._questions.analyses.limits import NO_LIMITS, Limits
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 lifelines, sm = pytest.importorskip("lifelines"), pytest.importorskip("statsmodels.api")
 TERMS = ["age", "exposure"]

@@ -10,8 +10,8 @@ from analysis_sites import pd
 from anabranch._base.shareable import RefusalError
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import VERSION, Analysis
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.prediction import FittedModel
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.policy.site_rules import objection
 

@@ -11,8 +11,8 @@ from anabranch import AnabranchError, AnabranchWarning
 from anabranch._protocol.privacy import exact_sums
 from anabranch._questions.analyses import kinds, roll_call
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.disclosure.limits import Limits
 
 SITES = tables(51, {"none": 0, "county": 140, "regional": 300, "university": 500})
 del SITES["none"]

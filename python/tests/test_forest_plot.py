@@ -9,8 +9,8 @@ import pytest
 from analysis_sites import categories_of, fitted, pd, tables
 
 from anabranch._questions.analyses import forest_plot
-from anabranch._questions.analyses.limits import NO_LIMITS
 from anabranch._questions.analyses.results import result_from
+from anabranch._questions.disclosure.limits import NO_LIMITS
 
 SITES = {name: rows for name, rows in tables(71, {"z": 0, "a": 200, "b": 400, "c": 200}).items() if len(rows)}
 SPLINES = {"curve": {"spline": "age", "knots": [40, 60, 80]},

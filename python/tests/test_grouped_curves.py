@@ -11,8 +11,8 @@ from tiers import size
 
 from anabranch._base.shareable import RefusalError
 from anabranch._questions.analyses import grouped_times, kinds
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.reports import report
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.small_cells import is_small
 
 CURVES = {"kind": "kaplan-meier", "time": "days", "event": "died", "times": {"every": 1, "until": 400}}

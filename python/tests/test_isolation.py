@@ -12,7 +12,7 @@ from anabranch._base.shareable import RefusalError
 from anabranch._questions.analyses import residues
 from anabranch._questions.analyses.disclosure import column_of
 from anabranch._questions.analyses.isolation import isolated
-from anabranch._questions.analyses.limits import Limits
+from anabranch._questions.disclosure.limits import Limits
 
 
 def search(matrix, least):

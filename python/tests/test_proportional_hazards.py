@@ -12,7 +12,7 @@ from analysis_sites import fitted, pd, sums_of
 
 import anabranch
 from anabranch._commands import site_export
-from anabranch._questions.analyses.limits import NO_LIMITS
+from anabranch._questions.disclosure.limits import NO_LIMITS
 
 COX = {"kind": "cox", "time": "days", "event": "died"}
 STAGES, SEXES = {"stage": ["i", "ii", "iii"]}, {"sex": ["F", "M"]}

@@ -11,7 +11,7 @@ from tiers import size
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses import design, distributions
-from anabranch._questions.analyses.limits import NO_LIMITS
+from anabranch._questions.disclosure.limits import NO_LIMITS
 
 sm = pytest.importorskip("statsmodels.api")
 lifelines = pytest.importorskip("lifelines")

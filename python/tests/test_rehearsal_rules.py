@@ -12,7 +12,7 @@ from test_statistics import averaged
 import anabranch
 from anabranch import AnabranchError, AnabranchWarning
 from anabranch._base.shareable import RefusalError
-from anabranch._questions.analyses.limits import NO_LIMITS, Limits
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals.statistics import layout_of
 
 SITES = tables(41, {"clinic": 60, "county": 140, "regional": 300})

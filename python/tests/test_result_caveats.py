@@ -14,7 +14,7 @@ import anabranch
 from anabranch._base import documents
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.given import read_analysis
-from anabranch._questions.analyses.limits import Limits
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals import flow
 from anabranch._questions.totals.outcomes import LAYOUT, Outcomes
 from anabranch._questions.totals.pooled_scores import effect_of_limits, pooled

@@ -13,9 +13,9 @@ from anabranch import AnabranchError
 from anabranch._questions.analyses import cox, kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design
-from anabranch._questions.analyses.limits import Limits
-from anabranch._questions.analyses.program import WIDE_BITS, FitError, as_floats
 from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import WIDE_BITS, FitError, as_floats
 
 lifelines = pytest.importorskip("lifelines")
 TERMS = ["arm", "age", "marker"]

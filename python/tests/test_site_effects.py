@@ -10,7 +10,7 @@ from analysis_sites import CATEGORIES, fitted, pd, tables
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses.distributions import f_tail
-from anabranch._questions.analyses.limits import NO_LIMITS, Limits
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 formulas, sm = pytest.importorskip("statsmodels.formula.api"), pytest.importorskip("statsmodels.api")
 stats = pytest.importorskip("scipy.stats")

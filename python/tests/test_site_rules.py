@@ -10,7 +10,7 @@ import pytest
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses.definition import VERSION, Analysis
-from anabranch._questions.analyses.limits import Limits
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.query import Query
 from anabranch._site.policy import permissions
 from anabranch._site.policy.site_config import SiteConfig

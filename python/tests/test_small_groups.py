@@ -10,7 +10,7 @@ from tiers import size
 
 from anabranch._base.shareable import RefusalError
 from anabranch._questions.analyses import kinds, residues
-from anabranch._questions.analyses.limits import RELEASED, Limits
+from anabranch._questions.disclosure.limits import RELEASED, Limits
 
 MASKED, PLAIN = Limits(), Limits(is_masked=False)
 GLM = {"kind": "glm", "family": "gaussian", "outcome": "stay", "terms": ["age", "sex"]}

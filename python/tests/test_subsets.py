@@ -17,10 +17,10 @@ from anabranch._base import documents
 from anabranch._base.shareable import RefusalError
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.scoring import ModelScorer
 from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.prepared_query import query_of
 from anabranch._questions.totals.statistics import SiteStatistics, left_out
 from anabranch._questions.totals.subsets import FILE, SubsetRule

@@ -11,9 +11,9 @@ from analysis_sites import CATEGORIES, defined, fitted, pd, sums_of, tables
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses import table_one_report
-from anabranch._questions.analyses.limits import NO_LIMITS, Limits
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 stats, oneway = pytest.importorskip("scipy.stats"), pytest.importorskip("statsmodels.stats.oneway")
 LEVELS = CATEGORIES | {"grade": ["low", "middle", "high"], "died": ["0", "1"]}

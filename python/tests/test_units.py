@@ -12,8 +12,8 @@ from test_statistics import averaged
 from anabranch._commands.totals_options import print_statistics
 from anabranch._questions.analyses import roll_call, unit_check
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.prediction import FittedModel
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals import units
 from anabranch._questions.totals.prepared_query import query_of, read_query
 from anabranch._questions.totals.statistics import SiteStatistics, layout_of

@@ -25,10 +25,10 @@ from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.wire.features import PROTOCOL
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import VERSION, Analysis
-from anabranch._questions.analyses.limits import NO_LIMITS
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.analyses.site import settings_of_analysis
+from anabranch._questions.disclosure.limits import NO_LIMITS
 from anabranch._questions.totals import layout_sums, outcomes
 from anabranch._questions.totals.digits import MAX_SITES
 from anabranch._questions.totals.exchange import can_stream, publish_totals, settings_for

@@ -20,12 +20,12 @@ from anabranch._protocol.transport.console import Console
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.given import Given, read_analysis
-from anabranch._questions.analyses.limits import RELEASED, Limits
 from anabranch._questions.analyses.own_analysis import Analyze
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import AnalysisResult, announced
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.analyses.site import AnalysisSite, settings_of_analysis
+from anabranch._questions.disclosure.limits import RELEASED, Limits
 from anabranch._questions.totals.subsets import SubsetRule
 from anabranch._simulation.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
 from anabranch._simulation.totals import has_openers, run_sites

@@ -15,13 +15,13 @@ from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.privacy.floor import PrivacyFloor
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import APP, KAPLAN_MEIER, Analysis
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.own_analysis import Analyze
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
 from anabranch._questions.analyses.scoring import ModelScorer
 from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.console import TotalsConsole
 from anabranch._questions.totals.subsets import SubsetRule
 from anabranch._site import provenance

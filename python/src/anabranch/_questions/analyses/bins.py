@@ -9,8 +9,8 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.program import Program, Request, counts
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.totals.program import Program, Request, counts
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 
 MISSING = 256  # the bin of a missing value

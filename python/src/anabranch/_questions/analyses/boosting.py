@@ -13,8 +13,11 @@ from anabranch._questions.analyses.bins import binned, feature_names, features, 
 from anabranch._questions.analyses.definition import BINARY, MULTICLASS, REGRESSION, Analysis
 from anabranch._questions.analyses.design import scales
 from anabranch._questions.analyses.disclosure import Check, column_of
-from anabranch._questions.analyses.limits import Limits
-from anabranch._questions.analyses.program import (
+from anabranch._questions.analyses.relations import View
+from anabranch._questions.analyses.rows import Memory, Rows
+from anabranch._questions.analyses.tree import Splitter, Tree
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import (
     WIDE_BITS,
     FitError,
     Program,
@@ -23,9 +26,6 @@ from anabranch._questions.analyses.program import (
     counts,
     reals,
 )
-from anabranch._questions.analyses.relations import View
-from anabranch._questions.analyses.rows import Memory, Rows
-from anabranch._questions.analyses.tree import Splitter, Tree
 from anabranch._tables.keys import MAX_COLUMNS
 from anabranch.errors import AnabranchError
 

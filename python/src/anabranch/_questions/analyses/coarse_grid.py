@@ -12,8 +12,8 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses.limits import Limits
-from anabranch._questions.analyses.program import WIDE_BITS, FitError, Program, Request, add_reals, counts
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import WIDE_BITS, FitError, Program, Request, add_reals, counts
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 
 LEAST_ERROR = 0.01  # a curve may always be this far off, however small its standard error is

@@ -19,15 +19,15 @@ from anabranch._questions.analyses.disclosure import column_of
 from anabranch._questions.analyses.glm import require_many_clusters
 from anabranch._questions.analyses.grouped_baseline import change_if_ungrouped, grouped
 from anabranch._questions.analyses.kaplan_meier import follow_up, on_grid
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.newton import Evaluation, newton, product
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
-from anabranch._questions.analyses.program import FitError, Program, Request, add_reals, counts
 from anabranch._questions.analyses.relations import View
 from anabranch._questions.analyses.rounding import score_change
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.analyses.shared_times import SharedTimes, shared_times
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import FitError, Program, Request, add_reals, counts
 from anabranch.errors import AnabranchError
 
 MAX_RISK_VALUES = 200_000  # times × coefficients of a shared baseline

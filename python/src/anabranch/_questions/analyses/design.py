@@ -17,11 +17,11 @@ from anabranch._questions.analyses.coding import Term, codings, require_few
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.disclosure import Check, column_of, require_moderate
 from anabranch._questions.analyses.isolation import Column
-from anabranch._questions.analyses.limits import Limits
-from anabranch._questions.analyses.program import FitError, Program, Request, counts
 from anabranch._questions.analyses.relations import View
 from anabranch._questions.analyses.rows import Rows, inputs_of
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.layout_sums import SITE_BITS
+from anabranch._questions.totals.program import FitError, Program, Request, counts
 from anabranch._questions.totals.statistics_rounds import VALUE_BITS
 from anabranch._questions.totals.table_scan import UNIT_BITS, Moments
 from anabranch._tables.derivations import spline_basis

@@ -13,9 +13,9 @@ from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.isolation import Column, isolated
-from anabranch._questions.analyses.limits import Limits, listed
-from anabranch._questions.analyses.program import Program, counts
 from anabranch._questions.analyses.relations import Table, View, search
+from anabranch._questions.disclosure.limits import Limits, listed
+from anabranch._questions.totals.program import Program, counts
 from anabranch._questions.totals.small_cells import is_small
 from anabranch._tables.column_spec import MAX_MAGNITUDE
 from anabranch._tables.tables import TableError

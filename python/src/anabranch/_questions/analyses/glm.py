@@ -15,7 +15,6 @@ from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, regressors, scales
 from anabranch._questions.analyses.disclosure import column_of
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.newton import (
     Evaluation,
     Singular,
@@ -25,9 +24,10 @@ from anabranch._questions.analyses.newton import (
     symmetric,
     upper,
 )
-from anabranch._questions.analyses.program import FitError, Program, add_reals, counts
 from anabranch._questions.analyses.relations import View
 from anabranch._questions.analyses.rows import Memory, Rows
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import FitError, Program, add_reals, counts
 
 MAX_OFFSET = 60  # whose exponential is within the limit for values
 PERFECT_FIT = 1e-12  # a dispersion below which only rounding errors are left

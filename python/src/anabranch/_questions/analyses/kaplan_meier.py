@@ -10,9 +10,9 @@ from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses import coarse_grid, grouped_times
 from anabranch._questions.analyses.definition import KAPLAN_MEIER, Analysis
-from anabranch._questions.analyses.limits import Limits
-from anabranch._questions.analyses.program import FitError, Program, Request, counts
 from anabranch._questions.analyses.rows import Memory, Rows
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import FitError, Program, Request, counts
 from anabranch._questions.totals.small_cells import is_small
 from anabranch.errors import AnabranchError
 

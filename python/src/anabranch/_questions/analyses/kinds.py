@@ -30,10 +30,10 @@ from anabranch._questions.analyses.definition import (
     TABLE_ONE,
     Analysis,
 )
-from anabranch._questions.analyses.limits import NO_LIMITS, Limits
 from anabranch._questions.analyses.own_analysis import Analyze
-from anabranch._questions.analyses.program import Program, Replay
 from anabranch._questions.analyses.rows import Memory, Rows, inputs_of, read_rows
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._questions.totals.program import Program, Replay
 from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import chunk_rows
 from anabranch.errors import AnabranchError

@@ -10,7 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses.program import FitError, Program
+from anabranch._questions.totals.program import FitError, Program
 
 MAX_EVALUATIONS = 60
 COLLINEAR = 1e-12  # the least share of a term's information that the earlier terms must leave

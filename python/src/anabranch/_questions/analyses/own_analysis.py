@@ -13,8 +13,8 @@ from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.program import WIDE_BITS, Program, add_reals
 from anabranch._questions.analyses.rows import Memory, Rows
+from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 
 Analyze = Callable[[dict[str, Array]], Any]
 MAX_VALUES = 100_000

@@ -10,8 +10,8 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.newton import Evaluation, symmetric, upper
-from anabranch._questions.analyses.program import WIDE_BITS, Program, add_reals
 from anabranch._questions.analyses.rounding import Baseline
+from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 
 EVENTS_AT_ONCE = 1 << 18
 

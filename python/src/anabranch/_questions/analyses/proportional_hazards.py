@@ -14,7 +14,7 @@ from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import with_terms
 from anabranch._questions.analyses.newton import Singular, inverse, product, symmetric
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
-from anabranch._questions.analyses.program import WIDE_BITS, Program, add_reals
+from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 
 CANCELLATION = 1e3  # the information about a trend is a difference, which loses about this much precision
 

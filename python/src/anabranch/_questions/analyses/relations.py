@@ -15,8 +15,8 @@ import numpy as np
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses import residues
 from anabranch._questions.analyses.isolation import Column, chunks, isolated
-from anabranch._questions.analyses.program import Program, Request, counts
 from anabranch._questions.analyses.residues import PRIME
+from anabranch._questions.totals.program import Program, Request, counts
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 
 MOST_STEPS, MOST_FREQUENT = 12, 40

@@ -8,9 +8,9 @@ from collections.abc import Sequence
 from anabranch._base.shareable import ShareableError
 from anabranch._protocol.privacy.exact_sums import Runs, integers
 from anabranch._questions.analyses.definition import TABLE_ONE, Analysis
-from anabranch._questions.analyses.program import Request, counts
 from anabranch._questions.totals import units
 from anabranch._questions.totals.digits import FEWEST_MASKED
+from anabranch._questions.totals.program import Request, counts
 from anabranch._tables.preparation import SITE
 
 HAS_ROWS, IS_EMPTY, IS_GROUPED = 1, 2, 3

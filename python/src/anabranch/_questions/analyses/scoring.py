@@ -11,10 +11,10 @@ from anabranch._base.documents import Document
 from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.privacy.floor import PrivacyFloor
 from anabranch._protocol.transport.console import Console
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.analyses.selection import require_no_outliers
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals import flow
 from anabranch._questions.totals.digits import Layout, Totals
 from anabranch._questions.totals.evaluation import OutcomeSender

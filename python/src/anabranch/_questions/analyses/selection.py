@@ -7,11 +7,11 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.limits import Limits
-from anabranch._questions.analyses.program import Program, Request, counts
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals import flow
 from anabranch._questions.totals.outliers import Outliers, has_pole
+from anabranch._questions.totals.program import Program, Request, counts
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL, is_small
 from anabranch._tables.tables import CHUNK_CELLS
 

@@ -11,9 +11,9 @@ from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design
-from anabranch._questions.analyses.limits import Limits
-from anabranch._questions.analyses.program import FitError, Program, Request, counts
 from anabranch._questions.analyses.relations import View
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import FitError, Program, Request, counts
 from anabranch._questions.totals.small_cells import is_small
 
 

@@ -18,11 +18,11 @@ from anabranch._protocol.transport.console import Console
 from anabranch._protocol.wire.records import Fields
 from anabranch._questions.analyses import cox, kaplan_meier, kinds, roll_call, table_one
 from anabranch._questions.analyses.definition import TABLE_ONE, Analysis
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.own_analysis import Analyze
-from anabranch._questions.analyses.program import Replay
 from anabranch._questions.analyses.rows import Rows, require_room
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.exchange import IS_LAST, NEEDS_ALL, client_for, of_totals, settings_for
+from anabranch._questions.totals.program import Replay
 from anabranch._questions.totals.subsets import SubsetRule
 from anabranch._questions.totals.sum_log import FILE as SUMS
 from anabranch._questions.totals.sum_reader import Sums

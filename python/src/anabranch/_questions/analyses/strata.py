@@ -17,9 +17,9 @@ from anabranch._questions.analyses.design import Design, Regressor
 from anabranch._questions.analyses.isolation import Column
 from anabranch._questions.analyses.newton import Evaluation, product, symmetric, upper
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood, add_up
-from anabranch._questions.analyses.program import WIDE_BITS, Program, add_reals
 from anabranch._questions.analyses.proportional_hazards import score_tests
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 from anabranch.errors import AnabranchError
 
 MAX_STRATA = 200  # at one site

@@ -13,10 +13,10 @@ from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import CHUNK_VALUES, ROW_BITS
-from anabranch._questions.analyses.limits import Limits
-from anabranch._questions.analyses.program import FitError, Program, Request, counts
 from anabranch._questions.analyses.rows import Memory, Rows
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.layout_sums import SITE_BITS
+from anabranch._questions.totals.program import FitError, Program, Request, counts
 from anabranch._questions.totals.quantiles import CUTS, FIRST_CUTS, QuantileSearch
 from anabranch._questions.totals.small_cells import (
     DEFAULT_MIN_CELL,

@@ -14,8 +14,8 @@ from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.distributions import chi2_tail, f_tail
 from anabranch._questions.analyses.forest_plot import p_text
-from anabranch._questions.analyses.limits import listed
 from anabranch._questions.analyses.table_one import groups_of
+from anabranch._questions.disclosure.limits import listed
 from anabranch._questions.totals.digits import FEWEST_MASKED
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._tables.preparation import SITE

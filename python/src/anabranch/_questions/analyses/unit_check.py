@@ -18,11 +18,11 @@ from anabranch._questions.analyses.definition import (
     TABLE_ONE,
     Analysis,
 )
-from anabranch._questions.analyses.limits import NO_LIMITS, Limits
-from anabranch._questions.analyses.program import FitError, Program, Request, counts
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals import units
 from anabranch._questions.totals.layout_sums import SITE_BITS
+from anabranch._questions.totals.program import FitError, Program, Request, counts
 from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import CHUNK_CELLS
 

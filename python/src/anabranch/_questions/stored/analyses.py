@@ -35,12 +35,12 @@ from anabranch._questions.analyses.definition import (
 )
 from anabranch._questions.analyses.design import Design
 from anabranch._questions.analyses.disclosure import LEVELS, Levels
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.newton import product, symmetric, upper
 from anabranch._questions.analyses.own_analysis import Analyze
-from anabranch._questions.analyses.program import WIDE_BITS, Program, Replay, Request, add_reals, counts
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.analyses.shared_times import SharedTimes, interval_ends
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import WIDE_BITS, Program, Replay, Request, add_reals, counts
 
 
 def replay(analysis: Analysis, sums: Iterable[Runs], analyze: Analyze | None = None) -> Document:

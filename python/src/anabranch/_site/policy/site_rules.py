@@ -13,8 +13,8 @@ from anabranch._base.shareable import RefusalError
 from anabranch._protocol.privacy._schemes import SCHEMES
 from anabranch._questions.analyses import versions
 from anabranch._questions.analyses.definition import APP, BOOSTING, EVALUATION, PERMISSIONS, Analysis
-from anabranch._questions.analyses.limits import Limits
 from anabranch._questions.analyses.prediction import FittedModel
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.prepared_query import preparation_of, read_query
 from anabranch._questions.totals.query import LAYOUT
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
