@@ -267,7 +267,7 @@ class Supervisor:
             floor={**config.privacy, **keys}, journal=str(self._folder.journal),
             min_cell=min_cell_of(config, offer.task), needs_masks=config.protection == "masked",
             min_pooled_cell=config.min_pooled_cell if offer.task == ANALYSIS else None,
-            tables=_formats(config, data.values()),
+            shows_own=config.allows_site_totals, tables=_formats(config, data.values()),
             subsets=str(self._folder.path / subsets.FILE) if config.prepared["where"] else None,
             token_callback=named_callback(), place=self.place,
             max_memory=config.max_memory, launch=config.launch, share_errors=config.share_errors)

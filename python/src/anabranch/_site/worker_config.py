@@ -22,6 +22,7 @@ class WorkerConfig:
     data: the path of each dataset that the run may read
     floor: the arguments of the site's privacy floor
     min_cell: the limit for the site's own rows, which `min_cell_of` chooses for the task
+    shows_own: whether the site has consented to its own totals in this run, in site.yaml or by an approval
     subsets: the file of remembered subsets, if the site permits `where`
     place: from `copies.place_of`
     holds_round: whether the round waits while the site retries after an error
@@ -43,6 +44,7 @@ class WorkerConfig:
     needs_masks: bool = False
     min_cell: int | None = None
     min_pooled_cell: int | None = None
+    shows_own: bool = False
     subsets: str | None = None
     place: str = ""
     max_memory: int | None = None
