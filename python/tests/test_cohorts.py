@@ -13,7 +13,7 @@ from anabranch._questions.analyses import kinds, scoring
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.given import read_analysis
 from anabranch._questions.analyses.prediction import FittedModel
-from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.analyses.site import analysis_site
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals import layout_sums
 from anabranch._questions.totals.prepared_query import query_of, read_query
@@ -337,9 +337,9 @@ def test_a_result_stores_its_tests_of_terms_and_prints_no_p_value_as_0():
 def test_a_site_without_selected_rows_applies_min_rows_to_its_table():
     rows, where = tables(1, {"a": 40})["a"], {"age": {"min": 500}}
     analysis = Analysis.of({"kind": "table1", "columns": "cost", "where": where})
-    AnalysisSite(analysis, kinds.rows_of(rows, analysis), Limits(), 40)
+    analysis_site(analysis, kinds.rows_of(rows, analysis), Limits(), 40)
     with pytest.raises(AnabranchError, match="fewer than 41 rows"):
-        AnalysisSite(analysis, kinds.rows_of(rows, analysis), Limits(), 41)
+        analysis_site(analysis, kinds.rows_of(rows, analysis), Limits(), 41)
     query = query_of("train", "cost", None, None, where)
     assert [SiteStatistics(rows, query, least)([])["flow"][0] for least in (40, 41)] == [40, 0]
 

@@ -24,9 +24,9 @@ GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["tiny"]
 # A launch command whose process stops once, after this many sums.
 HOLDS = """
 import pathlib, runpy, sys, time
-from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.site import QuestionSite
 
-count, marker, answer = int(sys.argv[1]), pathlib.Path(__file__).with_name("holding"), AnalysisSite.answer
+count, marker, answer = int(sys.argv[1]), pathlib.Path(__file__).with_name("holding"), QuestionSite.answer
 
 def hold(self, plan, sums, received):
     if len(sums) == count and not marker.exists():
@@ -34,7 +34,7 @@ def hold(self, plan, sums, received):
         time.sleep(600)
     return answer(self, plan, sums, received)
 
-AnalysisSite.answer, sys.argv = hold, sys.argv[3:]
+QuestionSite.answer, sys.argv = hold, sys.argv[3:]
 runpy.run_module(sys.argv[0], run_name="__main__")
 """
 

@@ -11,7 +11,7 @@ from anabranch import AnabranchError, AnabranchWarning
 from anabranch._protocol.privacy import exact_sums
 from anabranch._questions.analyses import kinds, roll_call
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.analyses.site import analysis_site
 from anabranch._questions.disclosure.limits import Limits
 
 SITES = tables(51, {"none": 0, "county": 140, "regional": 300, "university": 500})
@@ -41,7 +41,7 @@ def test_its_sums_change_nothing_but_the_dropped_rows(column, analysis, tmp_path
     without(column).to_csv(file := tmp_path / "rows.csv", index=False)
     limits = Limits(is_masked="baseline" in analysis)
     asked = Analysis.of(analysis)
-    AnalysisSite(asked, kinds.rows_of(file, asked), limits)
+    analysis_site(asked, kinds.rows_of(file, asked), limits)
 
     found, expected = (fitted(each, analysis, limits) for each in (SITES | {"clinic": file}, SITES))
     assert found.dropped == expected.dropped + 30
@@ -50,9 +50,9 @@ def test_its_sums_change_nothing_but_the_dropped_rows(column, analysis, tmp_path
 
 def test_min_rows_applies_to_the_rows_that_it_reports_as_dropped():
     asked = Analysis.of(GLM)
-    AnalysisSite(asked, kinds.rows_of(without("age"), asked), Limits(), min_rows=30)
+    analysis_site(asked, kinds.rows_of(without("age"), asked), Limits(), min_rows=30)
     with pytest.raises(AnabranchError, match="fewer than 31 rows"):
-        AnalysisSite(asked, kinds.rows_of(without("age"), asked), Limits(), min_rows=31)
+        analysis_site(asked, kinds.rows_of(without("age"), asked), Limits(), min_rows=31)
 
 
 def test_a_roll_call_without_one_of_the_sites_is_refused():

@@ -13,7 +13,7 @@ from anabranch import AnabranchError
 from anabranch._questions.analyses import cox, kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design
-from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.analyses.site import analysis_site
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import WIDE_BITS, FitError, as_floats
 
@@ -230,7 +230,7 @@ def test_a_site_with_min_cell_groups_its_times_and_sends_no_small_count():
     assert found._fit["grouped"] == 3 and distance(found, rows) < 0.5
     analysis = Analysis.of(found._document["analysis"])
     cells = next(cox.program(analysis, kinds.rows_of(rows[:100], analysis), Limits(10))).parts[0].values
-    sites = [AnalysisSite(analysis, kinds.rows_of(rows, analysis), each) for each in (Limits(10), Limits())]
+    sites = [analysis_site(analysis, kinds.rows_of(rows, analysis), each) for each in (Limits(10), Limits())]
     assert [each.is_grouped for each in sites] == [True, False]
     assert cells[cells > 0].min() >= 10
     assert cells.reshape(2, -1).sum(axis=1).tolist() == np.bincount(rows[:100]["died"]).tolist()

@@ -380,7 +380,7 @@ def test_a_site_that_groups_a_curve_keeps_its_row_count(hospital, monkeypatch, l
     curve = Analysis.of({"kind": "kaplan-meier", **SURVIVAL, "times": range(61)})
     hospital.ask("analysis", curve.run_input())
     assert hospital.statuses() == [RUNNING]
-    monkeypatch.setattr(analysis_runs.AnalysisSite, "take_part", lambda *_: 1 / 0)
+    monkeypatch.setattr("anabranch._questions.site.QuestionSite.take_part", lambda *_: 1 / 0)
     with pytest.raises(ZeroDivisionError):
         config = WorkerConfig(**{key: value for key, value in hospital.started[0].items() if key != "format"})
         analysis_runs.analyze(None, table.parent, config, {"train": table}, PrivacyFloor(), None)

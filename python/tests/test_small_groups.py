@@ -10,7 +10,7 @@ from tiers import size
 
 from anabranch._base.shareable import RefusalError
 from anabranch._questions.analyses import kinds, residues
-from anabranch._questions.disclosure.limits import RELEASED, Limits
+from anabranch._questions.disclosure.limits import Limits
 
 MASKED, PLAIN = Limits(), Limits(is_masked=False)
 GLM = {"kind": "glm", "family": "gaussian", "outcome": "stay", "terms": ["age", "sex"]}
@@ -128,7 +128,7 @@ def test_the_sums_before_a_refusal_do_not_depend_on_the_row_that_is_set_apart():
 @pytest.mark.parametrize("fault", FAULTS)
 def test_the_rules_of_a_simulation_without_site_files_accept_what_they_accepted(fault):
     analysis, changes, _ = FAULTS[fault]
-    assert checked(hospitals(**changes), analysis, RELEASED) == ["numbers of rows"]
+    assert checked(hospitals(**changes), analysis, Limits(checks_design=False)) == ["numbers of rows"]
 
 
 def test_the_check_changes_no_bit_of_a_fit():

@@ -19,8 +19,8 @@ from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.scoring import ModelScorer
-from anabranch._questions.analyses.site import AnalysisSite
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.site import QuestionSite
 from anabranch._questions.totals.prepared_query import query_of
 from anabranch._questions.totals.statistics import SiteStatistics, left_out
 from anabranch._questions.totals.subsets import FILE, SubsetRule
@@ -180,7 +180,7 @@ def test_a_full_disk_answers_nothing_and_forgets_nothing(folder, fails):
 def test_provenance_lacks_the_size_of_a_subset_that_may_never_be_remembered(folder, where, rows):
     paths, analysis = {"train": folder / "rows.csv"}, {"kind": "table1", "columns": "age", "where": where}
     task = {"input": Analysis.of(analysis).run_input(), "max_memory": None, "min_cell": None}
-    with mock.patch.object(AnalysisSite, "take_part", full_disk), pytest.raises(OSError):
+    with mock.patch.object(QuestionSite, "take_part", full_disk), pytest.raises(OSError):
         analysis_runs.analyze(None, folder, WorkerConfig(task="analysis", **task), paths, PrivacyFloor(),
                               None)
     assert documents.read(folder / provenance.INPUTS)["rows"] == rows
@@ -193,7 +193,7 @@ def test_provenance_lacks_a_count_that_would_show_a_left_out_group(folder, key, 
     analysis = {"kind": "table1", "group": "old", "columns": "lab",
                 "derive": {"old": {"cut": "age", "at": cut}}}
     task = {"input": Analysis.of(analysis).run_input(), "max_memory": None, "min_cell": None, key: 10}
-    with mock.patch.object(AnalysisSite, "take_part", full_disk), pytest.raises(OSError):
+    with mock.patch.object(QuestionSite, "take_part", full_disk), pytest.raises(OSError):
         analysis_runs.analyze(None, folder, WorkerConfig(task="analysis", **task),
                               {"train": folder / "rows.csv"}, PrivacyFloor(), None)
     assert documents.read(folder / provenance.INPUTS)["rows"] == rows

@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import hashlib
-import itertools
 import os
 import pathlib
 from collections.abc import Iterator
@@ -17,7 +16,6 @@ from anabranch._base.documents import Document
 from anabranch._base.tabulation import lines_of, write_csv
 from anabranch._protocol.privacy.exact_sums import TENSOR, Runs
 from anabranch._protocol.transport.download import combined_digest
-from anabranch._questions.analyses import roll_call
 from anabranch._questions.analyses.definition import APP, Analysis
 from anabranch._questions.analyses.reports import SECTIONS, report
 from anabranch._questions.analyses.results import (
@@ -27,7 +25,7 @@ from anabranch._questions.analyses.results import (
     announced,
     result_from,
 )
-from anabranch._questions.stored.analyses import has_roll_call, replay
+from anabranch._questions.stored.analyses import replay
 from anabranch._questions.totals.sum_log import FILE, SumLog
 from anabranch._researcher.run import Run, read_run
 from anabranch._researcher.weights import open_safetensors
@@ -50,14 +48,9 @@ def decode(run: Run) -> Document:
     archive = Archive.read(run._file("app.tar").read_bytes(), run.code) if analysis.kind == APP else None
     completed = [each for each in run.reports() if each["outcome"] == "COMPLETED"]
     sums, cohort = stored_sums(run), completed[-1]["cohort"]["clientIds"] if completed else []
-    named: Document = {}
-    for runs in itertools.islice(sums, has_roll_call(analysis)):
-        named = {"empty": roll_call.empty_sites(runs, cohort),
-                 "grouped": roll_call.grouped_sites(runs, cohort)}
-    analysis = analysis.at_sites(sorted(set(cohort) - set(named.get("empty", ()))))
     with generator_of(archive, extra_of(run.settings)) as analyze:
-        outcome = replay(analysis, sums, analyze)
-    return report(analysis, outcome | named, cohort)
+        outcome = replay(analysis, sums, cohort, analyze)
+    return report(analysis, outcome, cohort)
 
 
 def replay_analysis(folder: str | os.PathLike[str]) -> AnalysisResult:

@@ -23,15 +23,18 @@ from anabranch._base.presence import exists
 from anabranch._base.randomness import seeded
 from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.wire.features import PROTOCOL
-from anabranch._questions.analyses import kinds
+from anabranch._questions.analyses import own_analysis
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.analyses.site import settings_of_analysis
-from anabranch._questions.disclosure.limits import NO_LIMITS
 from anabranch._questions.totals import layout_sums, outcomes
 from anabranch._questions.totals.digits import MAX_SITES
-from anabranch._questions.totals.exchange import can_stream, publish_totals, settings_for
+from anabranch._questions.totals.exchange import (
+    can_stream,
+    publish_totals,
+    settings_for,
+    settings_of_question,
+)
 from anabranch._questions.totals.query import Query
 from anabranch._questions.totals.statistics import layout_of
 from anabranch._researcher.interruption import Interrupted, while_submitting
@@ -134,11 +137,11 @@ class Submission:
 
     def analysis(self, analysis: Analysis, settings: Mapping[str, object], app: App | None) -> int:
         own = {key: value for key, value in (app.settings if app else {}).items() if key.startswith(EXTRA)}
-        own |= settings_of_analysis(settings)
+        own |= settings_of_question(settings)
         members = self._members("analysis", own)
         if app:  # the operator needs it to run on an empty table
             with generator_of(app.archive, extra_of(own)) as analyze:
-                kinds.start(analysis, Rows.empty(analysis), NO_LIMITS, analyze)
+                next(own_analysis.program(analysis, Rows.empty(analysis), analyze), None)
         with self._created("analysis", app.name if app else analysis.permission, own, analysis.run_input(),
                            app) as (run, where):
             publish_totals(None, where, streams=members.can_stream)

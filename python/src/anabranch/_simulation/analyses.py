@@ -24,8 +24,10 @@ from anabranch._questions.analyses.own_analysis import Analyze
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import AnalysisResult, announced
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.analyses.site import AnalysisSite, settings_of_analysis
-from anabranch._questions.disclosure.limits import RELEASED, Limits
+from anabranch._questions.analyses.site import analysis_site
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._questions.site import QuestionSite
+from anabranch._questions.totals.exchange import settings_of_question
 from anabranch._questions.totals.subsets import SubsetRule
 from anabranch._simulation.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
 from anabranch._simulation.totals import has_openers, run_sites
@@ -71,7 +73,7 @@ def simulate_analysis(tables: Mapping[str, Any] | Iterable[Any], analysis: Given
                 raise
             refusal = problem
         if refusal:
-            outcome = run(RELEASED)
+            outcome = run(NO_LIMITS)
             warnings.warn(f"sites with default settings would refuse this analysis: {refusal}",
                           AnabranchWarning, stacklevel=2)
     return announced(report(asked, outcome, list(sites)))
@@ -80,11 +82,11 @@ def simulate_analysis(tables: Mapping[str, Any] | Iterable[Any], analysis: Given
 def _outcome(asked: Analysis, sites: Mapping[str, RehearsedSite], rows: Mapping[str, Rows], masked: bool,
              analyze: Analyze | None, defaults: Limits) -> Document:
     """defaults: the limits of the sites that have no site.yaml"""
-    def prepare(site: RehearsedSite) -> AnalysisSite:
+    def prepare(site: RehearsedSite) -> QuestionSite:
         limits = site_rules.limits_of(site.config, masked) if site.config else defaults
-        stated = limits.min_cell or limits.min_pooled or (None if limits.checks_design else 1)
+        stated = limits.min_cell or limits.min_pooled or None
         with site.formats():
-            return AnalysisSite(asked, rows[site.name], limits, site.min_rows, analyze, subsets=SubsetRule(
+            return analysis_site(asked, rows[site.name], limits, site.min_rows, analyze, subsets=SubsetRule(
                 site.table(asked.dataset), asked.preparation, kinds.required_of(asked), stated))
 
     def take_part(where: Invitation, state: pathlib.Path, floor: PrivacyFloor, console: Console) -> Document:
@@ -97,5 +99,5 @@ def _outcome(asked: Analysis, sites: Mapping[str, RehearsedSite], rows: Mapping[
             raise RefusalError(f"{name}: {refusal.cause}", refusal.remedy) from None
 
     prepared = at_each(sites, prepare)
-    settings = settings_of_analysis(protection_settings(masked))
+    settings = settings_of_question(protection_settings(masked))
     return run_sites(list(sites), settings, take_part, streams=not has_openers(settings))

@@ -14,13 +14,13 @@ from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.privacy.floor import PrivacyFloor
 from anabranch._questions.analyses import kinds
-from anabranch._questions.analyses.definition import APP, KAPLAN_MEIER, Analysis
+from anabranch._questions.analyses.definition import APP, Analysis
 from anabranch._questions.analyses.own_analysis import Analyze
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
 from anabranch._questions.analyses.scoring import ModelScorer
-from anabranch._questions.analyses.site import AnalysisSite
+from anabranch._questions.analyses.site import analysis_site
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.console import TotalsConsole
 from anabranch._questions.totals.subsets import SubsetRule
@@ -69,12 +69,10 @@ def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
     read_at, is_masked = time.time(), floor.protection == "masked"
     rows = kinds.rows_of(paths[analysis.dataset], analysis, limit)
     limits = Limits(config.min_cell, is_masked, config.min_pooled_cell)
-    site = AnalysisSite(analysis, rows, limits, floor.min_rows, generator, require_budget,
-                        _subsets(config, paths, analysis, analysis.dataset), limit)
+    site = analysis_site(analysis, rows, limits, floor.min_rows, generator, require_budget,
+                         _subsets(config, paths, analysis, analysis.dataset), limit)
     # The size of a subset may leave only once the site has remembered that subset.
-    is_secret = (is_masked or analysis.preparation.criteria or site.leaves_out_rows
-                 or analysis.kind == KAPLAN_MEIER and site.is_grouped
-                 or len(rows) < (limits.min_cell or limits.min_pooled or 1))
+    is_secret = is_masked or analysis.preparation.criteria or len(rows) < limits.own
     provenance.note_inputs(folder, [analysis.dataset], read_at, None if is_secret else len(rows))
     outcome = site.take_part(invitation, folder / "state", floor, TotalsConsole())
     document = report(analysis, outcome, site.cohort)

@@ -32,7 +32,7 @@ MAX_TIMES, MAX_CLASSES, MAX_FACTORS = 20_000, 100, 30
 ALIASES = {"features": "terms", "n_estimators": "num_boost_round", "learning_rate": "eta",
            "reg_lambda": "lambda", "reg_alpha": "alpha", "min_split_loss": "gamma"}
 NO_FORMULA = "Terms are a list of columns and of products such as age:sex, not a formula"
-VERSION = 5  # of the algorithms; see "Versions of analyses" in docs/protocol.md
+VERSION = 6  # of the algorithms; see "Versions of analyses" in docs/protocol.md
 
 
 @dataclasses.dataclass(frozen=True)

@@ -4,18 +4,21 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Callable, Iterable
+import functools
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from anabranch._base.documents import Document
-from anabranch._base.shareable import ShareableError
+from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._protocol.privacy.exact_sums import Runs
+from anabranch._questions import site
 from anabranch._questions.analyses import (
     boosting,
     cox,
     glm,
     kaplan_meier,
     own_analysis,
+    roll_call,
     selection,
     table_one,
     unit_check,
@@ -31,12 +34,12 @@ from anabranch._questions.analyses.definition import (
     Analysis,
 )
 from anabranch._questions.analyses.own_analysis import Analyze
-from anabranch._questions.analyses.rows import Memory, Rows, inputs_of, read_rows
-from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._questions.analyses.rows import Memory, Rows, inputs_of, read_rows, require_room
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.seat import Seat
 from anabranch._questions.totals.program import Program, Replay
 from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import chunk_rows
-from anabranch.errors import AnabranchError
 
 DERIVED_BYTES = 40  # for each value, while its chunk is read
 _MEMORY = {GLM: glm.memory, COX: cox.memory, KAPLAN_MEIER: kaplan_meier.memory, BOOSTING: boosting.memory,
@@ -74,29 +77,50 @@ def rows_of(source: Any, analysis: Analysis, max_memory: int | None = None) -> R
     return unit_check.measured(source, analysis, rows)
 
 
-def start(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | None = None) -> Replay:
-    """Checks the rows, and computes the first numbers to send."""
+def require_fit(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | None = None,
+                min_rows: int = 1) -> None:
+    """Makes the checks that need no other site."""
     versions.require_current(analysis.version)
     if (analysis.kind == APP) != bool(analyze):
         raise ShareableError("an analysis has an app if its kind is app, and only then")
-    limits = limits_for(analysis, limits)
+    # A site without complete rows sends only their number.
+    if (len(rows) or max(rows.dropped + sum(rows.excluded), 1)) < min_rows:
+        raise RefusalError(f"{'the complete part of ' * bool(len(rows))}the table has fewer than {min_rows} "
+                           "rows, the minimum for this site to send anything about them (min_rows)",
+                           "leave out this site, or the columns that it often lacks")
     selection.require_no_outliers(analysis, rows, limits)
-    program = (own_analysis.program(analysis, rows, analyze) if analyze
-               else _PROGRAMS[analysis.kind](analysis, rows, limits))
-    return counting_flow(unit_check.with_check(program, analysis, rows, limits), analysis, rows, limits)
+    if not analyze:  # an app's code runs only once
+        own = with_any_sites(analysis)
+        next(_PROGRAMS[own.kind](own, rows.at_site(own, own.categories.get(SITE, [""])[0]), limits), None)
 
 
-def counting_flow(program: Program[Document], analysis: Analysis, rows: Rows, limits: Limits) -> Replay:
-    return Replay(selection.with_flow(program, rows, limits) if analysis.preparation.criteria else program)
+def program(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | None = None,
+            max_memory: int | None = None) -> Program[Document]:
+    """limits: as agreed"""
+    seat = limits.seat
+    empty = yield from roll_call.empty_sites(analysis, len(rows), limits)
+    analysis = analysis.at_sites([each for each in seat.sites if each not in empty])
+    if analysis.is_by_site:
+        require_room(memory_of(analysis), len(rows), max_memory)
+    rows = rows.at_site(analysis, seat.name or "")
+    own = (own_analysis.program(analysis, rows, analyze) if analyze
+           else _PROGRAMS[analysis.kind](analysis, rows, limits))
+    own = unit_check.with_check(own, analysis, rows, limits)
+    fit = yield from selection.with_flow(own, rows, limits) if analysis.preparation.criteria else own
+    return fit | {"empty": empty}
 
 
-def replay(analysis: Analysis, sums: Iterable[Runs], analyze: Analyze | None = None,
-           begin: Callable[[Analysis, Rows, Limits, Analyze | None], Replay] = start) -> Document:
-    """Returns the "result" or the "error" that follows from a run's sums."""
-    steps = begin(analysis, Rows.empty(analysis), NO_LIMITS, analyze)
-    for runs in sums:
-        steps.take(runs)
+def start(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | None = None,
+          seat: Seat | None = None) -> Replay:
+    """Checks the rows, and computes the first numbers to send. seat: by default, that of the only site"""
+    limits = limits_for(analysis, limits)
+    require_fit(analysis, rows, limits, analyze)
+    return site.start(functools.partial(program, analysis, rows, analyze=analyze), limits, seat or Seat())
+
+
+def replay(analysis: Analysis, sums: Iterable[Runs], sites: Sequence[str], analyze: Analyze | None = None
+           ) -> Document:
+    """Returns the "result" or the "error" that follows from the sums of these sites."""
+    steps = site.observer(functools.partial(program, analysis, Rows.empty(analysis), analyze=analyze), sites)
     # Only the last sum shows that an app's result does not depend on its table.
-    if steps.outcome is None or analyze and steps.request:
-        raise AnabranchError("the run was ended before its sums were complete: submit it again")
-    return steps.outcome
+    return steps.outcome_of(sums, needs_last=bool(analyze))

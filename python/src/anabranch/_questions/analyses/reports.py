@@ -42,7 +42,7 @@ APPROXIMATE_TESTS = ("the tests of proportional hazards of this result are not s
 
 def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Document:
     """Its "table" is the whole result. If it has an "overview", that is printed instead."""
-    empty = outcome.get("empty", [])
+    empty = outcome.get("empty") or outcome.get("result", {}).get("empty", [])
     analysis = analysis.at_sites(sorted(set(sites) - set(empty)))
     known: Document = {"analysis": analysis.fields(), "version": analysis.version,
                        "sites": sorted(set(sites) - set(empty)), "empty_sites": empty, "notes": []}

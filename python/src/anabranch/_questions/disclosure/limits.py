@@ -1,29 +1,56 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A site's rules against sums that show single rows. See "What the sums disclose" in docs/analyses.md."""
+"""A site's limits, with the only methods that refuse, merge or suppress."""
 
 from __future__ import annotations
 
 import dataclasses
+import functools
 from collections.abc import Iterable, Sequence
 
 import numpy as np
 
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
+from anabranch._protocol.privacy.exact_sums import Part
+from anabranch._questions.disclosure import merging
+from anabranch._questions.disclosure.merging import Parts
+from anabranch._questions.disclosure.pooled_test import KEY_BYTES, PooledTest, Range, public_key
+from anabranch._questions.disclosure.seat import Seat
+from anabranch._questions.totals.program import Program, Request, counts
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL, is_small
 
+FEWEST_SITES = 3  # with two, each could subtract its own rows
+MOST_ROWS = 1 << 29  # of all sites, in one cell
 ROWS_PER_COEFFICIENT = 3
 MAX_NAMES = 8  # in a refusal
 CHANGE_TERMS = "leave out a column that the cause names, or merge its rare values"
 
 
 @dataclasses.dataclass(frozen=True)
-class Limits:
-    """min_cell: as the site has set it. is_masked: whether the server sees only the sums of all sites
+class Terms:
+    """What follows from the limits of all sites. Programs may branch on it, unlike on a site's own limits.
 
+    rows, sites: the fewest that a number may rest on
+    has_vetoes: whether some site has a limit on its own cells
+    is_exposed: whether some site's own sums can be seen
+    """
+
+    rows: int
+    sites: int
+    has_vetoes: bool
+    is_exposed: bool
+    test: PooledTest
+
+
+@dataclasses.dataclass(frozen=True)
+class Limits:
+    """The methods that return a program take the site's own counts, and give the same answer at every site.
+
+    min_cell: the site's veto, as it has set it. is_masked: whether the server sees only the sums of all sites
     min_pooled: the site's own limit for the rows of all sites (privacy.min_pooled_cell)
     checks_design: False judges each column alone
     is_by_site: whether "@site" shows the site's own numbers, which masks would otherwise hide
+    shows_own: whether the site has consented to numbers that rest on fewer than three sites
     """
 
     min_cell: int | None = None
@@ -31,21 +58,128 @@ class Limits:
     min_pooled: int | None = None
     checks_design: bool = True
     is_by_site: bool = False
+    shows_own: bool = False
+    agreed: Terms | None = None
+
+    def agree(self, seat: Seat) -> Program[Limits]:
+        """The first sum of every run. The strictest limit of any site applies to all."""
+        # A site takes part without masks, or with too few sites for them, only if it has consented.
+        shows_own = self.shows_own or not self.is_masked or len(seat.sites) < FEWEST_SITES
+        stated = [self.pooled, self.own > 1, shows_own, not self.is_masked]
+        key = np.array(seat.slots([public_key(seat)]), object)
+        totals, keys = yield Request("the site's limits and its key for the pooled test",
+                                     [counts(seat.slots(stated)), Part(key, 8 * KEY_BYTES)])
+        rows, vetoes, consents, exposed = totals.reshape(len(seat.sites), -1).T
+        return dataclasses.replace(self, agreed=Terms(
+            int(rows.max()), 1 if consents.all() else FEWEST_SITES, bool(vetoes.any()), bool(exposed.any()),
+            PooledTest(seat, keys.tolist())))
+
+    @functools.cached_property
+    def terms(self) -> Terms:
+        """Before `agree`, those of a run with this site alone."""
+        return self.agreed or Terms(self.min_pooled or DEFAULT_MIN_CELL, 1, self.own > 1, not self.is_masked,
+                                    PooledTest(Seat()))
+
+    @property
+    def seat(self) -> Seat:
+        return self.terms.test.seat
 
     @property
     def pooled(self) -> int:
         """The fewest rows that a sum over all sites may rest on."""
-        return max(self.min_cell or 0, self.min_pooled or 0) or DEFAULT_MIN_CELL
+        return self.terms.rows
 
     @property
     def own(self) -> int:
         """The same for the site's own numbers. Without masks, the server sees those."""
-        return self.min_cell or (1 if self.is_masked else self.pooled)
+        return self.min_cell or (1 if self.is_masked else self.min_pooled or DEFAULT_MIN_CELL)
+
+    @property
+    def is_off(self) -> bool:
+        """Whether every site lets every number be shown, as the plain tables of a simulation do."""
+        return self.terms.rows == self.terms.sites == 1 and not self.terms.has_vetoes
+
+    @property
+    def rule(self) -> str:
+        """What a number that is absent would have rested on."""
+        terms = self.terms
+        causes = [*[f"fewer than {terms.rows} rows"] * (terms.rows > 1),
+                  *[f"fewer than {terms.sites} sites"] * (terms.sites > 1),
+                  *["a few rows of a site that has a limit of its own"] * terms.has_vetoes]
+        return " or ".join(causes) or "no row"
+
+    def passes(self, rows: Array, *, if_empty: bool = True, vetoes: bool = True) -> Program[Array]:
+        """Whether each cell may be shown. rows: the site's own in each, in any shape"""
+        if self.is_off or not rows.size:
+            return np.ones(rows.shape, bool) if if_empty else ~(yield from self.is_below(rows, 1))
+        least, fewest, sites = self.pooled, self.terms.sites, len(self.seat.sites)
+        own = np.minimum(rows.ravel(), least).astype(np.int64)
+        if fewest == 1:
+            counters, ranges = [own], [Range(0, int(if_empty), least)]
+        else:
+            # The second counter has the sites in its high digit, so that a cell fails in only one way.
+            unit = least * sites + 1
+            counters = [own > 0, own + unit * (own > 0)]
+            ranges = [Range(0, int(if_empty), fewest), *(Range(1, each * unit + each, each * unit + least)
+                                                         for each in range(fewest, min(sites + 1, least)))]
+        vetoed = is_small(rows.ravel(), self.own) & vetoes
+        failing = yield from self.terms.test.within(np.array(counters, np.int64), ranges, vetoed)
+        return ~failing.reshape(rows.shape)
+
+    def is_few(self, rows: Array) -> Program[Array]:
+        """Whether each difference of two answers has some rows but too few, from however many sites."""
+        if self.pooled == 1 or not rows.size:
+            return np.zeros(rows.shape, bool)
+        own = np.minimum(rows.reshape(1, -1), self.pooled)
+        return (yield from self.terms.test.within(own, [Range(0, 1, self.pooled)])).reshape(rows.shape)
+
+    def is_below(self, rows: Array, bound: Array | int, lowest: Array | int = 0) -> Program[Array]:
+        """Whether each pooled count is below its bound. Nobody learns more. lowest: that it can be"""
+        if self.is_off or not rows.size:
+            total = (yield Request("numbers of rows", [counts(rows)]))[0] if rows.size else rows
+            return np.asarray(total.reshape(rows.shape) < bound)
+        low, high = (np.broadcast_to(each, rows.shape).ravel() for each in (lowest, bound))
+        found = yield from self.terms.test.within(rows.reshape(1, -1).astype(np.int64), [Range(0, low, high)])
+        return found.reshape(rows.shape)
+
+    def merged(self, rows: Array) -> Program[Parts]:
+        """Divides categories into parts that pass, so that no total or margin gives away a failing one.
+
+        There is no part if all categories together fail.
+        rows: by category, and then by anything in which a category must pass, such as the groups of a table
+        """
+        def is_positive(values: Array) -> Program[Array]:
+            return ~(yield from self.is_below(values, 1, -MOST_ROWS))
+
+        return merging.with_smallest(rows, self.passes, is_positive)
+
+    def merged_in_order(self, rows: Array, parts: Parts) -> Program[Parts]:
+        """The same for a few steps of which only neighbors can be merged. parts: to begin with"""
+        return merging.with_neighbors(rows, parts, self.passes)
+
+    def intervals(self, rows: Array) -> Program[list[int]]:
+        """Divides ordered bins into intervals that pass and are not empty. Returns the end of each.
+
+        There is no interval if all bins together fail. Without any limits, each bin is an interval.
+        """
+        if self.is_off:
+            return list(range(1, len(rows) + 1))
+        ranges = yield from merging.smallest_ranges(
+            rows, functools.partial(self.passes, if_empty=False, vetoes=False))
+        ends = [*ranges[:-1, 1].tolist(), len(rows)] if len(ranges) else []
+        if not (ends and self.terms.has_vetoes):
+            return ends
+        return (yield from merging.without_vetoed(
+            rows, ends, lambda own: self.terms.test.any_site(is_small(own, self.own))))
+
+    def crowded_ranges(self, rows: Array) -> Program[Array]:
+        """The start and end of the narrowest ranges of bins with enough rows, from however many sites."""
+        return merging.smallest_ranges(rows, lambda own: _negated(self.is_below(own, self.pooled)))
 
     @property
     def pooled_key(self) -> str:
         """The key of site.yaml that decides `pooled`."""
-        return "privacy.min_cell" if self.min_cell == self.pooled else "privacy.min_pooled_cell"
+        return "privacy.min_pooled_cell"
 
     @property
     def exposure(self) -> str:
@@ -108,10 +242,14 @@ class Limits:
                                "use baseline: stratified, or leave this site out")
 
 
+def _negated(test: Program[Array]) -> Program[Array]:
+    return ~(yield from test)
+
+
 def listed(names: Sequence[str]) -> str:
     more = f" and {len(names) - MAX_NAMES} more" if len(names) > MAX_NAMES else ""
     return ", ".join(map(repr, names[:MAX_NAMES])) + more
 
 
-NO_LIMITS = Limits(1)
-RELEASED = Limits(checks_design=False)  # what a simulation without site.yaml applies
+# Those of a replay, and of the plain tables in a simulation.
+NO_LIMITS = Limits(1, min_pooled=1, checks_design=False, shows_own=True)

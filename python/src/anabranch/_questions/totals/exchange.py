@@ -41,6 +41,14 @@ ALLOWED = ("protection.kind", "protection.scheme", "protection.opening-deadline"
 NEEDS_ALL = "round.quorum", "cohort.min-available", "round.wait-for-quorum"
 
 
+def settings_of_question(given: Mapping[str, object]) -> dict[str, str]:
+    """The settings of a run whose sites follow a program of sums."""
+    for key in given.keys() & NEEDS_ALL:
+        raise AnabranchError(f"{key} cannot be set for statistics, an evaluation or an analysis, which wait "
+                             "for all of their sites: choose them with --sites")
+    return settings_for(None, given)
+
+
 def can_stream(layout: Layout | None, settings: Mapping[str, object]) -> bool:
     """Whether every sum of a run without unmasking servers has the same sites.
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""An analysis is a generator that every site runs on its own rows. It yields numbers and gets their sums.
+"""A question is a generator that every site runs on its own rows. It yields numbers and gets their sums.
 
 Its decisions may depend only on those sums, so that replaying them with an empty table gives the result.
 Shared state must also have the same bits on every machine. It may use +, -, *, / and square roots, but no
@@ -11,7 +11,7 @@ from __future__ import annotations
 import hashlib
 import json
 import math
-from collections.abc import Generator, Iterator, Sequence
+from collections.abc import Generator, Iterable, Iterator, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -67,6 +67,26 @@ def add_reals(about: str, arrays: Sequence[Any], state: Any = None, bits: int = 
     return [as_floats(total, bits).reshape(np.shape(own)) for total, own in zip(totals, arrays, strict=True)]
 
 
+def together[T](programs: Iterable[Program[T]]) -> Program[list[T]]:
+    """Runs independent programs side by side, so that they share their sums."""
+    running, results = dict(enumerate(programs)), dict[int, T]()
+    totals: dict[int, Any] = dict.fromkeys(running)
+    while True:
+        requests = {}
+        for index, own in totals.items():
+            try:
+                requests[index] = running[index].send(own)
+            except StopIteration as end:
+                results[index] = end.value
+        if not requests:
+            return [results[index] for index in running]
+        asked = requests.values()
+        found = iter((yield Request("; ".join(dict.fromkeys(each.about for each in asked)),
+                                    [part for each in asked for part in each.parts],
+                                    [each.state for each in asked])))
+        totals = {index: [next(found) for _ in each.parts] for index, each in requests.items()}
+
+
 class Replay:
     """Feeds sums to a program, and checks that all sites have had its state.
 
@@ -90,6 +110,14 @@ class Replay:
             self.request = self._steps.send(totals)
         except StopIteration:
             self.request = None
+
+    def outcome_of(self, sums: Iterable[Runs], needs_last: bool = False) -> Document:
+        """needs_last: whether the sites must also have compared the outcome"""
+        for runs in sums:
+            self.take(runs)
+        if self.outcome is None or needs_last and self.request:
+            raise AnabranchError("the run was ended before its sums were complete: submit it again")
+        return self.outcome
 
     def _run(self, program: Program[Document]) -> Program[None]:
         try:
