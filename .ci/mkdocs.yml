@@ -44,7 +44,8 @@ nav:
   - Run a study:
       - Runs: docs/runs.md
       - Researchers: docs/researchers.md
-      - Statistics and evaluation: docs/statistics.md
+      - Statistics: docs/statistics.md
+      - Evaluation: docs/evaluation.md
       - Regression, survival and trees: docs/analyses.md
       - From a table to a paper: docs/paper.md
       - Dashboard: docs/dashboard.md
@@ -105,6 +106,5 @@ extra:
   moved:
     docs/clients.md: docs/quickstart.md#clients
     docs/decisions.md: docs/architecture.md#design-decisions
-    docs/evaluation.md: docs/statistics.md#evaluation
     docs/frozen-tensors.md: docs/fine-tuning.md#frozen-tensors
     docs/stages.md: docs/scalefl.md#stages

@@ -15,7 +15,7 @@ from anabranch._apps.folder import AppFolder
 from anabranch._questions.totals import outcomes
 from anabranch._questions.totals.query import Query
 from anabranch._questions.totals.statistics import layout_of
-from anabranch._researcher.results import totals_of
+from anabranch._researcher.stored_totals import totals_of
 
 pytestmark = pytest.mark.full
 pd = pytest.importorskip("pandas")

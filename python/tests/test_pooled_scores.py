@@ -10,7 +10,7 @@ from test_statistics import averaged
 from anabranch._questions.totals.evaluation import binary_outcomes
 from anabranch._questions.totals.outcomes import LAYOUT, Outcomes
 from anabranch._questions.totals.pooled_scores import pooled
-from anabranch._researcher.results import _evaluation
+from anabranch._researcher.evaluations import _evaluation
 
 metrics = pytest.importorskip("sklearn.metrics")
 

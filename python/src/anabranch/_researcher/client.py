@@ -248,7 +248,7 @@ class Runs:
                           settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None,
                           name: str | None = None, tags: Mapping[str, object] | None = None,
                           dataset: str | None = None) -> Run:
-        """Queues a run in which sites score a model on their test data. See docs/statistics.md.
+        """Queues a run in which sites score a model on their test data. See docs/evaluation.md.
 
         Args:
             model: A run, which stands for its final model, a string such as "3:best", or a safetensors file.

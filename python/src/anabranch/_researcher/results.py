@@ -4,29 +4,22 @@
 from __future__ import annotations
 
 import contextlib
-import statistics
 
-from anabranch._apps.archive import is_app
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
-from anabranch._questions.analyses import scoring
-from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.reports import with_current_notes
 from anabranch._questions.stored.statistics import INTERPOLATED, layout_of, summarize
-from anabranch._questions.totals import layout_sums, limit_notes, outcomes, pooled_scores, sum_log
-from anabranch._questions.totals.digits import CONTRIBUTORS, FEWEST_MASKED, Layout, Totals
-from anabranch._questions.totals.exchange import TENSOR
+from anabranch._questions.totals import limit_notes
+from anabranch._questions.totals.digits import CONTRIBUTORS, FEWEST_MASKED, Totals
 from anabranch._questions.totals.prepared_query import read_query
 from anabranch._questions.totals.quantiles import PERCENTILES
 from anabranch._questions.totals.query import Query
-from anabranch._researcher import analyses
+from anabranch._researcher import analyses, evaluations
 from anabranch._researcher.run import Run, explanation, is_complete
-from anabranch._researcher.scores import SCORES, metrics_of
-from anabranch._researcher.weights import open_safetensors
+from anabranch._researcher.scores import metrics_of
+from anabranch._researcher.stored_totals import totals_of
 from anabranch.errors import AnabranchError
-
-LABELS = {"heldOutAuc": "AUC", "heldOutAccuracy": "accuracy", "heldOutScore": "score"}
 
 
 def result_of(run: Run, task: str) -> Document:
@@ -50,45 +43,29 @@ def _document_of(run: Run, task: str) -> Document:
     if exists(file):
         stored = documents.read(file)
         return with_current_notes(stored) if task == "analysis" else stored
-    result = analyses.decode(run) if task == "analysis" else _of_totals(run, task)
+    result = {"analysis": analyses.decode, "evaluation": evaluations.decode}.get(task, _of_statistics)(run)
     with contextlib.suppress(AnabranchError):  # the folder may be a read-only backup
         documents.write(file, result)
     return result
 
 
-def totals_of(run: Run, layout: Layout) -> list[Totals]:
-    if exists(run._file(sum_log.FILE)):
-        return layout_sums.decode(layout, analyses.stored_sums(run))
-    with open_safetensors(run._file("final.safetensors"), "np") as stored:
-        return layout.decode(stored.get_tensor(TENSOR))
-
-
-def _of_totals(run: Run, task: str) -> Document:
+def _of_statistics(run: Run) -> Document:
     reports = [report for report in run.reports() if report["outcome"] == "COMPLETED"]
     rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]} for report in reports]
-    asked = documents.read(run._file("input.json")) if task == "statistics" else {}
-    query = read_query(asked) if asked else None
-    model = _model_with_flow(run)
-    layout = layout_of(query) if query else scoring.layout_of(model) if model else outcomes.LAYOUT
+    asked = documents.read(run._file("input.json"))
+    layout = layout_of(query := read_query(asked))
     if not layout.is_complete(totals := totals_of(run, layout)):
         raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")
-    if query:
-        cohorts = [report["cohort"]["clientIds"] for report in reports]
-        cohorts += cohorts[-1:] * (len(totals) - len(cohorts))  # streamed sums share a round and its sites
-        result = {**summarize(query, totals, cohorts), "sites": sorted(rounds[0])}
-        if asked.get("layout") == 1:
-            result["notes"].append(f"run {run.id} had a site or server of release 0.3, so {INTERPOLATED}")
-        if others := next((each for each in rounds if each.keys() != rounds[0].keys()), None):
-            _drop_later_rounds(query, result)
-            result["notes"].append(
-                f"run {run.id} has no quantiles and no automatic histograms, because its sites have changed "
-                f"after the first round: submit it again with --sites {','.join(sorted(others))}")
-    else:
-        result = _evaluation(run, totals, rounds[-1])
-        if model:
-            result["flow"], notes = scoring.flow_report(model, totals[-1])
-            notes += ["the flow of rows lacks those that sites have withheld"] * bool(result["withheld"])
-            result["notes"] += [f"in run {run.id}, {note}" for note in notes]
+    cohorts = [report["cohort"]["clientIds"] for report in reports]
+    cohorts += cohorts[-1:] * (len(totals) - len(cohorts))  # streamed sums share a round and its sites
+    result = {**summarize(query, totals, cohorts), "sites": sorted(rounds[0])}
+    if asked.get("layout") == 1:
+        result["notes"].append(f"run {run.id} had a site or server of release 0.3, so {INTERPOLATED}")
+    if others := next((each for each in rounds if each.keys() != rounds[0].keys()), None):
+        _drop_later_rounds(query, result)
+        result["notes"].append(
+            f"run {run.id} has no quantiles and no automatic histograms, because its sites have changed "
+            f"after the first round: submit it again with --sites {','.join(sorted(others))}")
     if absent := sorted(run.sites.keys() - set(result["sites"])):
         result["notes"].append(f"run {run.id} lacks the data of {', '.join(absent)}")
     if run.effective_settings["protection.kind"] == "masked":
@@ -106,14 +83,6 @@ def _drop_later_rounds(query: Query, result: Document) -> None:
                 found.pop(key, None)
 
 
-def _model_with_flow(run: Run) -> FittedModel | None:
-    """The model of an evaluation that has counted the rows that its criteria exclude."""
-    if run.task != "evaluation" or is_app(run.code):
-        return None
-    given = documents.read(run._file("input.json"))
-    return FittedModel.read(given) if scoring.counts_flow(given) else None
-
-
 def _barely_masked(run: Run, result: Document, totals: list[Totals]) -> list[str]:
     """The job counts a site that withholds its values among those that hide each other."""
     columns = limit_notes.barely_masked(result)
@@ -121,27 +90,3 @@ def _barely_masked(run: Run, result: Document, totals: list[Totals]) -> list[str
         return [f"fewer than {FEWEST_MASKED} sites sent {', '.join(columns) or 'totals'} in run {run.id}, so "
                 "secure aggregation has not hidden their values"]
     return []
-
-
-def _evaluation(run: Run, totals: list[Totals], sites: dict[str, dict[str, float]]) -> Document:
-    """The row is a list of pairs, because the order of its columns matters."""
-    pooled = pooled_scores.pooled(totals) | pooled_scores.effect_of_limits(totals[-1], sites)
-    pooled = pooled_scores.with_effect_of_ties(pooled, totals)
-    reported = {name for metrics in sites.values() for name in metrics}
-    reported -= {"heldOutSamples", *outcomes.LIMIT_METRICS}
-    row: list[list[object]] = [["model", run.start_from]]
-    for metric in sorted(reported, key=lambda name: (name not in SCORES, name)):
-        if not metric.startswith("anabranch."):
-            label = LABELS.get(metric, metric)
-            row += [[f"{site} {label}", sites[site].get(metric)] for site in sorted(sites)]
-            values = [metrics[metric] for metrics in sites.values() if metric in metrics]
-            row.append([f"mean of site {'AUCs' if label == 'AUC' else label}", statistics.fmean(values)])
-    row += [["pooled AUC", pooled["auc"]], ["pooled accuracy", pooled["accuracy"]],
-            ["rows", pooled["rows"] or None]]
-    if pooled["calibration"]:  # the task is binary
-        low, high = pooled["auc_interval"] or (None, None)
-        row += [["pooled AUC 95% low", low], ["pooled AUC 95% high", high],
-                *([f"pooled {name.replace('_', ' ')}", pooled[name]]
-                  for name in ("sensitivity", "specificity", "average_precision"))]
-    return {**pooled, "sites": sorted(sites), "row": row,
-            "notes": [f"in run {run.id}, {note}" for note in pooled["notes"]]}
