@@ -48,6 +48,8 @@ def fit(model, ask, x, y):
     for rows in np.array_split(np.random.permutation(len(x)), int(ask.extra["batches"])):
         model["w"] -= ask.learning_rate * x[rows].T @ (x[rows] @ model["w"] - y[rows]) / len(rows)
 """
+# Most tests are about something else than masks and consent, and take less time without them.
+CONSENT = {"privacy.protection": "plain", "privacy.allow_site_totals": "true"}
 SETTINGS = "round.limit: 4\ntraining.extra: {fail: nobody, hold: -1, batches: 3}\n"
 
 
@@ -76,11 +78,27 @@ def get_json(url, token=None):
         return json.load(answer)
 
 
-class Consortium(contextlib.AbstractContextManager):
-    """Its processes use the `anabranch` that this one has imported, whether from sources or from wheels."""
+def consenting(text):
+    """Adds consent to all runs to the text of a site.yaml, unless it states a protection."""
+    if "protection" in text:
+        return text
+    added = {key: value for key, value in CONSENT.items() if key.removeprefix("privacy.") not in text}
+    if text.startswith("{"):
+        return json.dumps(json.loads(text) | added)
+    return text.rstrip("\n") + "\n" + "".join(f"{key}: {value}\n" for key, value in added.items())
 
-    def __init__(self, folder):
+
+class Consortium(contextlib.AbstractContextManager):
+    """Its processes use the `anabranch` that this one has imported, whether from sources or from wheels.
+
+    by_default: False makes runs plain unless they say otherwise, and has the sites consent to all runs
+    """
+
+    by_default = False
+
+    def __init__(self, folder, by_default=None):
         self.folder, self.processes = folder, {}
+        self.by_default = self.by_default if by_default is None else by_default
         self.public, self.local, self.page, self.web = free_ports(4)
 
     def __exit__(self, *problem):
@@ -106,6 +124,11 @@ class Consortium(contextlib.AbstractContextManager):
         return done.stderr if status else done.stdout
 
     def start(self, name, *arguments, program=THIS):
+        if not self.by_default and program == THIS:
+            if arguments[0] in ("serve", "run-manager"):
+                arguments = arguments[0], "--set=protection.kind=plain", *arguments[1:]
+            elif arguments[0] == "site" and (file := self.home(name) / "site.yaml").exists():
+                file.write_text(consenting(file.read_text("utf-8")), "utf-8")
         with (self.home(name) / "output.txt").open("w") as log:
             self.processes[name] = subprocess.Popen(
                 [*program, *map(str, arguments)], stdout=log, stderr=log, **self._options(name))
@@ -147,6 +170,14 @@ class Consortium(contextlib.AbstractContextManager):
         np.save(self.home(name) / "table.npy", table_of(name))
         (self.home(name) / "site.yaml").write_text(f"data:\n  table: table.npy\n{config}", "utf-8")
         self.start(name, "site", "own.invite")
+
+    def decide(self, *sites):
+        """Waits until each site is asked, and follows every `approve` and `confirm` of its review."""
+        for site in sites:
+            asked = self.until(lambda site=site: re.findall(r" site (approve|confirm) (\S+)$",
+                                                            self.command(site, "site", "review"), re.M))
+            for decision in asked:
+                self.command(site, "site", *decision)
 
     def ended(self, run):
         self.until(lambda: self.runs.show(run).ended_at)

@@ -8,6 +8,8 @@ import subprocess
 import sys
 import time
 
+from consortium import consenting
+
 import anabranch
 from anabranch._apps.archive import Archive
 from anabranch._protocol.wire.signing_key import generate_signing_key
@@ -59,7 +61,7 @@ class Service:
         self.publish()
 
     def configure(self, text):
-        replace(self.home / "site.yaml", text)
+        replace(self.home / "site.yaml", consenting(text))
 
     def publish(self, **more):
         replace(self.home / "inbox", json.dumps({"runs": self.runs, "groups": {}, **more}))
@@ -69,7 +71,7 @@ class Service:
         (self.home / archive.sha256).write_bytes(archive.content)
         self.runs.append({"id": number, "uid": f"{number:016x}", "state": "running", "app": "risk",
                           "code": archive.sha256, "signatures": [], "extra": {}, "protection": "plain",
-                          "noise": "none", "seed": 1, "group": None, **fields})
+                          "noise": "none", "seed": 1, "group": None, "sites": ["me", "x", "y"], **fields})
         if approved:
             self.folder.decide(archive.sha256, True)
         self.publish()

@@ -142,18 +142,19 @@ def test_the_columns_for_criteria_do_not_read_like_a_filter(check):
 
 
 @pytest.mark.parametrize(("setting", "default", "stated"), [
-    ("privacy.protection: masked", "Secure aggregation is not required", "is required, with either scheme"),
-    ("privacy: {protection: masked, scheme: between-sites}", "aggregation is not", "scheme between-sites"),
+    ("privacy.protection: masked", "A run without secure aggregation", "is required, with either scheme"),
+    ("privacy: {protection: masked, scheme: between-sites}", "A run without", "scheme between-sites"),
+    ("privacy: {protection: plain, allow_site_totals: true}", "waits for 'site approve'", "server may read"),
+    ("privacy.allow_site_totals: true", "asks for results by site", "may show this site's own totals"),
     ("privacy.noise: job", "Noise is not required", "There is no privacy budget"),
     ("privacy: {noise: clients, epsilon: 2.5}", "Noise is not required", "epsilon 2.5 at delta 1e-05"),
     ("privacy.min_rows: 50", "privacy.min_rows is 1 (the default)", "privacy.min_rows is 50."),
-    ("privacy.min_rows: 50", "evaluations at least 5 own", "evaluations at least 50 own"),
-    ("privacy.min_cell: 10", "privacy.min_cell is not set", "privacy.min_cell is 10."),
-    ("privacy.min_pooled_cell: 9", "privacy.min_cell is not set", "privacy.min_pooled_cell is 9."),
+    ("privacy.min_cell: 10", "privacy.min_cell is not set", "privacy.min_cell is 10,"),
+    ("privacy.min_pooled_cell: 9", "at least 5 pooled rows", "at least 9 pooled rows"),
     ("privacy.metrics: [heldOutAuc]", "All metrics may", "that may be sent are heldOutAuc"),
     ("researchers: [alice, bob]", "from every researcher", "only from alice, bob"),
     ("researchers: []", "from every researcher", "from nobody"),
-    ("analyses_need_approval: true", "need no approval", "waits for 'site approve'"),
+    ("analyses_need_approval: true", "need no approval", "of a fitted model waits"),
     ("permissions.a: {researchers: al, datasets: train, columns: all, kinds: glm, until: 2400-01-01}",
      "approved code may use every dataset, without an end date", "Every run must fit")])
 def test_it_states_the_rules_that_apply(check, setting, default, stated):

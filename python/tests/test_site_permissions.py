@@ -360,7 +360,7 @@ def test_a_question_that_cannot_be_recorded_is_not_answered(hospital):
     assert hospital.statuses()[0].state == "waiting" and not hospital.started
 
 
-def test_a_changed_pooled_limit_restarts_an_analysis_and_statistics(hospital):
+def test_a_changed_pooled_limit_restarts_every_run(hospital):
     hospital.ask("analysis", glm("age"))
     hospital.ask("statistics", query("age"))
     hospital.site.offer(approved=True)
@@ -368,7 +368,7 @@ def test_a_changed_pooled_limit_restarts_an_analysis_and_statistics(hospital):
         hospital.configure(more=f"{LISTS}privacy.min_pooled_cell: {limit}")
         assert hospital.statuses() == [RUNNING] * 3
     assert [(task["task"], task["min_cell"], task["min_pooled_cell"]) for task in hospital.started[3:]] == [
-        ("analysis", None, 20), ("statistics", 20, None)]
+        ("analysis", None, 20), ("statistics", None, 20), ("training", None, 20)]
 
 
 @pytest.mark.parametrize("limit, rows", [("min_cell", None), ("min_pooled_cell", 60)])
@@ -394,7 +394,7 @@ def test_check_shows_the_permissions_and_their_faults(hospital):
     printed = hospital.command("check")
     for text in ("sepsis: alice may run glm, statistics on age, sex, died of data.train until the end of",
                  "warning: the permission old has ended", "narrow limits nothing while sepsis lasts",
-                 "does not apply to bob", "No current permission covers cox,", "survival curves stay exact"):
+                 "does not apply to bob", "No current permission covers cox,", "at least 9 pooled rows"):
         assert text in printed
     hospital.configure(permission(columns="[age, sxe]", datasets="[train, labs]"))
     with pytest.raises(AnabranchError, match="found 1 problem"):
@@ -416,7 +416,8 @@ def test_the_questions_and_approvals_of_format_1_open(hospital):
         assert text in printed
     approved, trained = hospital.command("review").split("Run ")[1:]
     assert "answers only version" in approved and "no longer covers it" in trained
-    assert hospital.site.folder.is_run_approved(hospital.site.folder.offers()[0])
+    assert [each["decision"] for each in hospital.status()["approvals"] if each["kind"] == "run"] == [
+        "approved"]
 
 
 @pytest.mark.parametrize("release, questions", [("ce4a6585", []), ("fd2abbff", ["boosting"])])

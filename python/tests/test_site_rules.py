@@ -14,7 +14,7 @@ from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.query import Query
 from anabranch._site.policy import permissions
 from anabranch._site.policy.site_config import SiteConfig
-from anabranch._site.policy.site_rules import conflicts, limits_of, min_cell_of, objection
+from anabranch._site.policy.site_rules import conflicts, limits_of, objection
 
 DATA = "data: {train: train.csv, labs: labs.csv}\n"
 
@@ -186,15 +186,14 @@ def test_the_pooled_limit_takes_effect_in_every_kind_of_totals(read):
     config = read(more="privacy.min_pooled_cell: 12\nanalyses.train.boosting: [age, died]")
     masked, plain = limits_of(config, True), limits_of(config, False)
     assert (masked.own, masked.pooled, plain.own, plain.pooled) == (1, 12, 12, 12)
-    assert [min_cell_of(config, task) for task in ("analysis", "statistics", "evaluation")] == [None, 12, 12]
     trees = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", "terms": ["age"],
              "version": VERSION}
     assert "below privacy.min_pooled_cell" in objection(config, "analysis", trees, None, "masked").cause
-    assert min_cell_of(read(more="privacy: {min_pooled_cell: 12, min_rows: 50}"), "evaluation") == 50
     assert limits_of(read(more="privacy.min_cell: 7"), False) == Limits(7, False)
-    for text, message in ("{min_pooled_cell: 0}", "from 1"), ("{min_pooled_cell: 9, min_cell: 5}", "remove"):
-        with pytest.raises(AnabranchError, match=message):
-            read(more=f"privacy: {text}")
+    both = read(more="privacy: {min_pooled_cell: 9, min_cell: 5}")
+    assert (both.min_pooled_cell, both.min_cell) == (9, 5)
+    with pytest.raises(AnabranchError, match="from 1"):
+        read(more="privacy: {min_pooled_cell: 0}")
 
 
 def test_the_advice_for_an_ended_permission_keeps_the_site_closed(read):

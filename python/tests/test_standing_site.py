@@ -9,6 +9,7 @@ import sys
 import time
 
 import pytest
+from consortium import consenting
 from test_apps import tar_with
 from test_privacy import plan
 
@@ -44,8 +45,8 @@ class Site:
         self.supervisor = Supervisor(
             self.home / "invite", "f", self.folder, lambda offer, sha256: self.served[sha256], print)
 
-    def configure(self, text):
-        (self.home / "site.yaml").write_text(text)
+    def configure(self, text, consents=True):
+        (self.home / "site.yaml").write_text(consenting(text) if consents else text)
         self.config = SiteConfig.read(self.home / "site.yaml")
 
     def offer(self, source=RAISES, approved=False, files=(), **fields):
@@ -56,7 +57,7 @@ class Site:
         self.served[code] = source
         self.runs.append({"id": number, "uid": f"{number:016x}", "state": "running", "app": "risk",
                           "code": code, "signatures": [], "extra": {"text": "4711"}, "protection": "plain",
-                          "noise": "none", "seed": 1, "group": None, **fields})
+                          "noise": "none", "seed": 1, "group": None, "sites": ["me", "x", "y"], **fields})
         self.folder.keep_inbox({"runs": self.runs, "groups": self.groups})
         if approved:
             self.folder.decide(code, True)

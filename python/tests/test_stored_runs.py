@@ -130,10 +130,11 @@ def test_mlflow_reads_each_round_once(runs, monkeypatch, request):
 
 
 def test_a_sites_approvals_and_confirmed_keys_stay_valid(state):
-    (state / "site.yaml").touch()
+    (state / "site.yaml").write_text("privacy: {protection: plain, allow_site_totals: true}")
     config = SiteConfig.read(state / "site.yaml")
     folder = SiteFolder(config.state)
-    offers = {offer.id: offer for offer in folder.offers()}
+    # An upgraded server adds the sites.
+    offers = {offer.id: dataclasses.replace(offer, sites=["a", "b", "c"]) for offer in folder.offers()}
     assert [objection(offers[run], config, folder) for run in (7, 9, 10)] == [UNAPPROVED, None, None]
     assert offers[10].group.fingerprint == "2e9f51671dc7cf02194b71cdf7d81fb8"
     assert folder.last_approved("plain").sha256 == offers[10].code

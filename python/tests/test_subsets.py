@@ -276,14 +276,13 @@ ASKED = Analysis.of(GLM | {"terms": ["x", "@site"],
                            "derive": {"x": {"log": "lab"}, "y": {"cut": "age", "at": 18}},
                            "where": {"y": {"in": ">=18"}}}).run_input()
 OPT_INS = ["analyses: {train: {glm: [cost, lab, age]}}", "derive: {train: [lab, age]}",
-           "where: {train: [age]}",
-           "privacy: {allow_site_totals: true}"]
+           "where: {train: [age]}"]
 
 
 @pytest.mark.parametrize(("count", "cause"), [
     (0, "analyses.train.glm in site.yaml lacks cost, lab, age"),
     (1, "derive.train in site.yaml lacks lab, age"),
-    (2, "where.train in site.yaml lacks age"), (3, "privacy.allow_site_totals"), (4, "None")])
+    (2, "where.train in site.yaml lacks age"), (3, "None")])
 def test_a_site_opts_in_by_the_columns_of_its_table(tmp_path, count, cause):
     (tmp_path / "site.yaml").write_text("\n".join(["data: {train: rows.csv}", *OPT_INS[:count]]))
     assert cause in str(objection(SiteConfig.read(tmp_path / "site.yaml"), ANALYSIS, ASKED, None, "masked"))

@@ -21,8 +21,6 @@ SITE_CONFIG = """\
 data:
   train: train.csv
   test: test.csv
-privacy:
-  min_cell: 5  # statistics, evaluations and analyses send no count from 1 to 4
 # To decide on each analysis and statistics run with `anabranch site review`:
 # analyses_need_approval: true
 # To accept only the runs that fit a named permission:

@@ -25,7 +25,7 @@ USAGE = """
   %(prog)s check                check site.yaml, and show how its data is read
   %(prog)s review [SHA256]      show what awaits a decision, or all code of one app
   %(prog)s approve SHA256       let this code run, with any settings
-  %(prog)s approve RUN-DIGEST   answer the analysis or statistics run that review has shown
+  %(prog)s approve RUN-DIGEST   take part in the one run that review has shown
   %(prog)s reject SHA256        never run this code, and stop it if it is running
   %(prog)s confirm FINGERPRINT  accept the keys for secure aggregation
   %(prog)s decline RUN          stay out of one run, and stop it if it is running

@@ -122,11 +122,12 @@ def _approvals(config: SiteConfig, folder: SiteFolder, runs: list[SiteRun]) -> l
     code |= {offer.code: ("pending", None) for offer in review.unapproved(config, folder)}
     keys = {fingerprint: ("confirmed", each.get("at")) for fingerprint, each in folder.confirmed().items()}
     keys |= {group.fingerprint: ("pending", None) for group in review.unconfirmed_groups(folder)}
-    approved, waiting = folder.approved_runs(), review.unapproved_runs(config, folder)
+    approved, waiting = folder.approved_runs(), {
+        review.approval_of(offer, config, folder): offer for offer in review.unapproved_runs(config, folder)}
     own = {name: ("approved", each.get("at")) for name, each in approved.items()}
-    own |= {offer.approval: ("pending", None) for offer in waiting}
+    own |= dict.fromkeys(waiting, ("pending", None))
     apps |= {name: each.get("app", "") for name, each in approved.items()}
-    apps |= {offer.approval: offer.app for offer in waiting}
+    apps |= {name: offer.app for name, offer in waiting.items()}
     return [{"kind": kind, "id": name, "app": apps.get(name, ""), "decision": decision, "at": at}
             for kind, entries in (("code", code), ("keys", keys), ("run", own))
             for name, (decision, at) in entries.items()]

@@ -24,6 +24,7 @@ from anabranch._base.optional import optional
 from anabranch._base.presence import exists
 from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.invitation import invitation as read_invitation
+from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
 from anabranch._protocol.privacy._schemes import BETWEEN_SITES, scheme_of
 from anabranch._questions.analyses.given import Given, read_analysis
 from anabranch._questions.analyses.prediction import FittedModel
@@ -256,9 +257,7 @@ class Runs:
             app: The folder of the app that builds the model. A file needs it; a run has its own.
             statistics: A finished statistics run for the app. The default is the one that the model's run
                 used.
-            settings: Keys of federation.yaml. `{"protection.kind": "masked"}` hides each site's histogram,
-                and is the default for the model of a masked run. With `app`, you can also set
-                `training.extra`.
+            settings: Keys of federation.yaml. With `app`, you can also set `training.extra`.
             sites: The names of the sites that take part. The default is all, including evaluators.
             name: A name by which to recognize the run, of up to 100 characters.
             tags: Up to 20 tags, as a dict whose values become text.
@@ -270,7 +269,9 @@ class Runs:
         given, code, run = dict(settings or {}), None, None
         if isinstance(model, Run) or re.fullmatch(r"\d+(:\w+)?", str(model)):
             run = self.show(str(getattr(model, "id", model)).partition(":")[0])
-            if run.effective_settings["protection.kind"] == "masked":
+            sites = sites if sites is None or isinstance(sites, str) else list(sites)
+            has_few = isinstance(sites, str) or sites is not None and len(set(sites)) < FEWEST_SITES
+            if run.effective_settings["protection.kind"] == "masked" and not has_few:
                 given.setdefault("protection.kind", "masked")
                 if (given["protection.kind"], scheme_of(run.effective_settings)) == ("masked", BETWEEN_SITES):
                     given.setdefault("protection.scheme", BETWEEN_SITES)

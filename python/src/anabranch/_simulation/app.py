@@ -70,7 +70,7 @@ def _configs(paths: Sequence[pathlib.Path]) -> dict[str, SiteConfig]:
         name = config.file.parent.resolve().name
         if name in configs:
             raise AnabranchError(f"two sites are in folders named {name}: give each a name of its own")
-        if config.launch or config.protection != "plain" or PrivacyFloor(**config.privacy) != PrivacyFloor():
+        if config.launch or config.protection == "masked" or PrivacyFloor(**config.privacy) != PrivacyFloor():
             warnings.warn(f"{config.file}: a simulation ignores launch and privacy", AnabranchWarning,
                           stacklevel=3)
         configs[name] = config

@@ -20,7 +20,6 @@ from anabranch._questions.totals.subsets import SubsetRule
 from anabranch._questions.totals.summary import as_frame, summarize
 from anabranch._simulation.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
 from anabranch._simulation.totals import sum_over
-from anabranch._site.policy import site_rules
 from anabranch._site.policy.permissions import STATISTICS
 from anabranch._tables.column_spec import Categories
 from anabranch.errors import AnabranchWarning
@@ -57,7 +56,7 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
     refusals: list[RefusalError] = []
 
     def prepare(site: RehearsedSite) -> Callable[[list[Totals]], Totals]:
-        min_cell = site_rules.min_cell_of(site.config, STATISTICS) if site.config else None
+        min_cell = (site.config.min_pooled_cell or site.config.min_cell) if site.config else None
         with site.formats():
             table = site.table(dataset)
             try:

@@ -9,6 +9,7 @@ from anabranch._apps import signatures
 from anabranch._base.documents import Document
 from anabranch._protocol.privacy._schemes import BETWEEN_SITES
 from anabranch._site import answered
+from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.offers import Offer
 from anabranch._site.policy import site_rules
 from anabranch._site.policy.permissions import Permission
@@ -17,6 +18,7 @@ from anabranch._site.question_text import is_question
 from anabranch._site.site_folder import SiteFolder
 
 MAX_CHARACTERS = 500  # that the server keeps
+CONSENT = "consent"  # the code of a run that awaits it
 
 
 class Status(NamedTuple):
@@ -24,12 +26,14 @@ class Status(NamedTuple):
 
     remedy: what the researcher can do about a refusal, in the imperative
     code: what programs branch on; see docs/protocol.md
+    exposes: the other sites that must consent to the run, which the server tells them
     """
 
     state: str
     detail: str = ""
     remedy: str = ""
     code: str = ""
+    exposes: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return ": ".join(filter(None, (self.state, self.detail, self.remedy)))
@@ -38,6 +42,8 @@ class Status(NamedTuple):
 READY, RUNNING, FINISHED = Status("ready"), Status("running"), Status("finished")
 UNAPPROVED = Status("waiting", "the code awaits approval", code="code-approval")
 UNAPPROVED_RUN = Status("waiting", "the run awaits the site's approval", code="analysis-approval")
+UNLISTED = Status("waiting", "the server has not stated the run's sites yet")
+UNTOLD = Status("waiting", "the server has yet to ask another site for its consent")
 UNCONFIRMED = Status("waiting", "the keys await confirmation", code="key-confirmation")
 OTHER_KEY = Status("waiting", "the run's keys include another key for this site. If new keys do not arrive "
                               "within a minute, tell the operator")
@@ -54,7 +60,8 @@ def objection(offer: Offer, config: SiteConfig, folder: SiteFolder, given: Docum
         return Status("refused", ": ".join(filter(None, ["the site has declined this run", reason])),
                       "ask the site to take part after all, or leave this site out", code="declined")
     if refusal := site_rules.objection(config, offer.task, given, offer.submitter, offer.protection,
-                                       noise=offer.noise, has_app=offer.has_app, scheme=offer.scheme):
+                                       noise=offer.noise, has_app=offer.has_app, scheme=offer.scheme,
+                                       sites=len(offer.sites or ())):
         return Status("refused", refusal.cause[:MAX_CHARACTERS], refusal.remedy[:MAX_CHARACTERS],
                       code=refusal.code)
     # Removing the last permission must not free the runs that have begun under it.
@@ -64,7 +71,7 @@ def objection(offer: Offer, config: SiteConfig, folder: SiteFolder, given: Docum
         return Status("refused", "the permission under which the site has begun this run no longer covers it",
                       "ask the site to restore that permission, or submit a new run", code="permission")
     obstacles = [_unapproved(offer, config, folder) if offer.has_app else None,
-                 UNAPPROVED_RUN if lacks_approval(offer, config, folder) else None,
+                 _unapproved_run(offer, given, config, folder),
                  unconfirmed(offer, folder)]
     return min(filter(None, obstacles), key=lambda each: each.state != "refused", default=None)
 
@@ -94,12 +101,26 @@ def _named_datasets(offer: Offer, config: SiteConfig, folder: SiteFolder) -> set
             or {name for name in config.data if f'"{name}"' in code})
 
 
-def needs_approval(offer: Offer, config: SiteConfig) -> bool:
-    return config.analyses_need_approval and is_question(offer.task, offer.has_app)
+def needs_approval(offer: Offer, config: SiteConfig, disclosure: Disclosure) -> bool:
+    return disclosure.needs_approval or (
+        config.analyses_need_approval and is_question(offer.task, offer.has_app))
 
 
-def lacks_approval(offer: Offer, config: SiteConfig, folder: SiteFolder) -> bool:
-    return needs_approval(offer, config) and not folder.is_run_approved(offer)
+def lacks_approval(offer: Offer, config: SiteConfig, disclosure: Disclosure) -> bool:
+    return disclosure.lacks_consent or (
+        needs_approval(offer, config, disclosure) and disclosure.approved_for is None)
+
+
+def _unapproved_run(offer: Offer, given: Document | None, config: SiteConfig, folder: SiteFolder
+                    ) -> Status | None:
+    if offer.sites is None:
+        return UNLISTED
+    disclosure = disclosure_of(offer, given, config, folder)
+    if disclosure.lacks_consent:
+        return Status("waiting", f"the run awaits the site's consent, because {disclosure.why}", code=CONSENT)
+    if lacks_approval(offer, config, disclosure):
+        return UNAPPROVED_RUN
+    return UNTOLD if disclosure.untold else None
 
 
 def is_approved(offer: Offer, config: SiteConfig, folder: SiteFolder) -> bool:

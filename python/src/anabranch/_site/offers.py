@@ -8,7 +8,7 @@ import dataclasses
 import hashlib
 import json
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
 from anabranch._apps.archive import is_app
@@ -60,6 +60,8 @@ class Offer:
     readers: the researchers and viewers who can see the run now; None if the server does not state them
     encoding: the run's `encoding.*` settings; None if the server does not state them
     scheme: `protection.scheme` if the run is masked
+    sites: those that the run has now, sorted; None while the server does not state them
+    exposed: those whose totals follow from this run and an earlier one, as the run's other sites report
     """
 
     id: int
@@ -80,13 +82,19 @@ class Offer:
     readers: list[str] | None
     encoding: dict[str, str] | None
     scheme: str | None = None
+    sites: list[str] | None = None
+    exposed: Sequence[str] = ()
 
     @property
     def approval(self) -> str:
         """What an approval of this run names. It changes with anything that decides what the site sends."""
         bound = [self.uid, self.task, self.input, self.submitter, self.protection, self.noise, self.code,
-                 sorted(self.extra.items()), *[BETWEEN_SITES] * (self.scheme == BETWEEN_SITES)]
+                 sorted(self.extra.items()), self.scheme, self.sites]
         return f"{self.id}-{_fingerprint(json.dumps(bound))}"
+
+    def approval_for(self, sites: Sequence[str]) -> str:
+        """What `site approve` takes if the review has said that the totals of these sites would follow."""
+        return f"{self.id}-{_fingerprint(json.dumps([self.approval, *sites]))}" if sites else self.approval
 
     @property
     def has_app(self) -> bool:
@@ -155,7 +163,14 @@ def _offer(run: Document, group: Document | None) -> Offer:
         printable(run.get("task", "training")), run.get("input") and _matching(_KEY, run["input"]),
         int(_matching("[0-9]{1,19}", run.get("attempt") or 0)),
         _matching(_NAME, run.get("submitter") or "operator"), _readers(run.get("readers")),
-        _encoding(run.get("encoding")), scheme)
+        _encoding(run.get("encoding")), scheme,
+        None if run.get("sites") is None else _names(run["sites"]), _names(run.get("exposed") or []))
+
+
+def _names(value: Any) -> list[str]:
+    if not isinstance(value, list):
+        raise TypeError("a run's sites are not a list")
+    return sorted({_matching(_NAME, name) for name in value})
 
 
 def _readers(value: Any) -> list[str] | None:

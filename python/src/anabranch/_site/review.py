@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from anabranch._apps.archive import Archive
 from anabranch._base.presence import exists
 from anabranch._base.printable import printable
+from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.gate import (
     UNAPPROVED,
     UNCONFIRMED,
@@ -32,8 +33,8 @@ def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[st
     for offer in offers:
         yield from summary(offer, config, folder)
         if offer in runs:
-            yield from ("To answer exactly this question once, or to stay out of the run:",
-                        f"  {command} approve {offer.approval}",
+            yield from ("To take part in exactly this run, with these sites, or to stay out of it:",
+                        f"  {command} approve {approval_of(offer, config, folder)}",
                         f"  {command} decline {folder.name_of(offer)}")
         yield ""
     waiting = unapproved(config, folder)
@@ -56,9 +57,19 @@ def unapproved(config: SiteConfig, folder: SiteFolder) -> list[Offer]:
 def unapproved_runs(config: SiteConfig, folder: SiteFolder) -> list[Offer]:
     """Those that need an approval of their own, and that the site does not refuse anyway."""
     return [offer for offer in folder.offers()
-            if lacks_approval(offer, config, folder) and offer.state != "finished"
-            and not exists(folder.run(offer) / "finished.json")
-            and (obstacle := objection(offer, config, folder)) and obstacle.state != "refused"]
+            if offer.sites is not None and not exists(folder.run(offer) / "finished.json")
+            and (offer.state != "finished" or exists(folder.run(offer)))
+            and (obstacle := objection(offer, config, folder)) and obstacle.state != "refused"
+            and lacks_approval(offer, config, _disclosure(offer, config, folder))]
+
+
+def approval_of(offer: Offer, config: SiteConfig, folder: SiteFolder) -> str:
+    """What `approve_run` takes for one of the `unapproved_runs`."""
+    return offer.approval_for(_disclosure(offer, config, folder).asked_for)
+
+
+def _disclosure(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Disclosure:
+    return disclosure_of(offer, folder.input(offer.input) if offer.input else None, config, folder)
 
 
 def approve_run(config: SiteConfig, folder: SiteFolder, approval: str) -> Offer:
@@ -71,14 +82,14 @@ def approve_run(config: SiteConfig, folder: SiteFolder, approval: str) -> Offer:
     if obstacle and obstacle.state == "refused":
         raise AnabranchError(f"an approval cannot let run {number} start: {printable(obstacle.detail)}. See "
                              "'anabranch site review'")
-    if not needs_approval(offer, config):
-        raise AnabranchError(f"run {number} needs no approval of its own. Only analyses and statistics do, "
-                             "with analyses_need_approval in site.yaml: see 'anabranch site review'")
-    if approval != offer.approval:
+    disclosure = _disclosure(offer, config, folder)
+    if offer.sites is None or not needs_approval(offer, config, disclosure):
+        raise AnabranchError(f"run {number} needs no approval of its own now: see 'anabranch site review'")
+    if approval != offer.approval_for(disclosure.asked_for):
         raise AnabranchError(f"{approval} does not name the question that run {number} asks now: read it "
                              "with 'anabranch site review', and copy the command below it")
-    if not folder.is_run_approved(offer):
-        folder.approve_run(offer)
+    if lacks_approval(offer, config, disclosure):
+        folder.approve_run(offer, disclosure.asked_for)
     return offer
 
 

@@ -9,6 +9,7 @@ from anabranch._base.documents import Document
 from anabranch._base.printable import printable
 from anabranch._protocol.privacy._schemes import in_words
 from anabranch._questions.analyses.definition import EVALUATION
+from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.gate import objection, permission_for
 from anabranch._site.offers import Offer
 from anabranch._site.policy.permissions import TRAINING
@@ -56,14 +57,33 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
     has_open_metrics = offer.protection == "masked" and offer.task in (TRAINING, EVALUATION)
     if has_open_metrics:
         meaning = f"the server learns the updates only as the sum over the sites{in_words(offer.scheme)}"
+    lines += [f"its sites are {', '.join(offer.sites)}"] if offer.sites else []
     lines += [f"submitted by {offer.submitter}", readers_text(offer.readers),
               f"protection.kind={offer.protection}, noise.by={offer.noise}: {meaning}"]
     lines += [UNMASKED] if has_open_metrics else []
+    if offer.sites and not is_refused and UNREADABLE not in lines:
+        lines += _shown(offer, disclosure_of(offer, given, config, folder), folder.name)
     lines += [_encoding(offer)] if offer.task == TRAINING else []
     lines += [f"fits the permission {permission.name}: {permission}"] if permission else []
     if obstacle or UNREADABLE not in lines:
         lines += [f"{obstacle.state}: {obstacle.detail}" if obstacle else "permitted"]
     yield from (f"  {printable(line)}" for line in lines)
+
+
+def _shown(offer: Offer, disclosure: Disclosure, site: str) -> Iterator[str]:
+    """What the site consents to if it approves the run."""
+    if disclosure.own.why:
+        what = ("model updates, row count and scores, from which rows can sometimes be reconstructed"
+                if offer.task == TRAINING else "counts, sums and scores, apart from those of the other sites")
+        yield f"because {disclosure.own.why}, the run shows this site's own {what}"
+    for each in disclosure.differences:
+        yield (f"together with run {each.run}, whose sites differ by {listed(sorted(each.sites))}, the "
+               "result shows the totals of the differing sites, even if those rest on one row")
+    if site in offer.exposed:
+        yield ("the other sites have answered an earlier run without this site, so the two results show this "
+               "site's totals, even if those rest on one row")
+    if left := [name for name in disclosure.asked_for if name != site]:
+        yield f"this site decides for {listed(left)}, which the run does not ask"
 
 
 def readers_text(readers: list[str] | None) -> str:

@@ -8,7 +8,7 @@ import functools
 import hashlib
 import pathlib
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from anabranch._apps.archive import Archive
 from anabranch._base import documents, held_files
@@ -142,13 +142,17 @@ class SiteFolder:
         """Whether each code was "approved", and "at" what time, by its SHA-256. The oldest comes first."""
         return _by_time(self.path / "apps")
 
-    def approve_run(self, offer: Offer) -> None:
+    def approve_run(self, offer: Offer, exposed: Sequence[str] = ()) -> None:
+        """exposed: the sites whose totals follow from this run and an earlier one, as the review has said"""
         make_private_folder(self.path / "approved-runs")
         documents.write(self._run_approval(offer), {"run": self.run(offer).name, "app": offer.app,
-                                                    "readers": offer.readers, "at": now()})
+                                                    "readers": offer.readers, "sites": offer.sites,
+                                                    "exposed": list(exposed), "at": now()})
 
-    def is_run_approved(self, offer: Offer) -> bool:
-        return exists(self._run_approval(offer))
+    def approved_for(self, offer: Offer) -> list[str] | None:
+        """The `exposed` of the run's approval; None if the site has not approved the run."""
+        file = self._run_approval(offer)
+        return list(documents.read(file)["exposed"]) if exists(file) else None
 
     def approved_runs(self) -> dict[str, documents.Document]:
         """The "app" of each, and "at" what time it was approved, by `Offer.approval`."""

@@ -18,8 +18,9 @@ from anabranch._base.os_errors import os_error_in, os_reason
 from anabranch._base.presence import exists
 from anabranch._protocol.transport.token_source import named_callback
 from anabranch._questions.totals import subsets
-from anabranch._site import answered, copies, restores
+from anabranch._site import answered, consent, copies, restores, site_sets
 from anabranch._site.gate import (
+    CONSENT,
     FINISHED,
     READY,
     RUNNING,
@@ -34,9 +35,9 @@ from anabranch._site.gate import (
 )
 from anabranch._site.offers import Offer, Standing
 from anabranch._site.past_runs import NO_RESULT
-from anabranch._site.policy.permissions import Permission
+from anabranch._site.policy.permissions import TRAINING, Permission
 from anabranch._site.policy.site_config import SiteConfig
-from anabranch._site.policy.site_rules import ANALYSIS, Use, conflicts, min_cell_of
+from anabranch._site.policy.site_rules import Use, conflicts
 from anabranch._site.question_text import is_question, words_of
 from anabranch._site.run_process import RunProcess
 from anabranch._site.site_folder import SiteFolder
@@ -74,8 +75,9 @@ class Supervisor:
         self._config: SiteConfig | None = None
 
     def has_news(self) -> bool:
-        """Whether a process has ended since the last call."""
-        return any([process.has_just_ended() for process in self._processes.values()])
+        """Whether a process has ended since the last call, or awaits clearance for its sites."""
+        return any([process.has_just_ended() or process.is_running and site_sets.is_requested(process.folder)
+                    for process in self._processes.values()])
 
     def update(self, offers: Sequence[Offer], config: SiteConfig, may_start: bool = True,
                is_paused: bool = False, suspended: Collection[str] = (), standing: Standing = UNKNOWN,
@@ -181,9 +183,19 @@ class Supervisor:
         if not process.failure:
             self._receive(offer, process)
         given = self._inputs.get(offer.input)
-        if obstacle := process.failure or objection(offer, config, self._folder, given):
+        obstacle = process.failure or objection(offer, config, self._folder, given)
+        if obstacle and obstacle.state != "waiting":
             process.stop()
             return obstacle
+        disclosure = consent.disclosure_of(offer, given, config, self._folder)
+        if obstacle:
+            process.stop()
+        status = obstacle or self._take_part(offer, config, process, may_start, disclosure)
+        return status._replace(exposes=tuple(disclosure.exposes))
+
+    def _take_part(self, offer: Offer, config: SiteConfig, process: RunProcess, may_start: bool,
+                   disclosure: consent.Disclosure) -> Status:
+        given, obstacle = self._inputs.get(offer.input), None
         permission = permission_for(offer, given, config, self._folder)
         data = _data(offer, given, config, permission)
         if offer.has_app and not process.is_running:
@@ -191,7 +203,7 @@ class Supervisor:
         if obstacle or offer.state not in ("running", "finished"):
             process.stop()
             return obstacle or _after_setback(READY, process)
-        wanted = self._worker_config(offer, config, data)
+        wanted = self._worker_config(offer, config, data, disclosure)
         if process.is_running and process.config and not process.config.may_continue_as(wanted):
             process.stop()
             self._say(f"run {offer.id} ({offer.app}) restarts, because its settings have changed")
@@ -200,7 +212,8 @@ class Supervisor:
         busy = sum(each.is_running for each in self._processes.values())
         starts = may_start and busy < config.max_runs and process.can_start()
         if starts or process.is_running:
-            self._note(offer, config, permission, list(data))
+            self._note(offer, needs_approval(offer, config, disclosure), permission, list(data))
+            consent.clear(disclosure, offer, self._folder)
         if starts:
             process.start(self._archives[offer.code] if offer.has_app else None, wanted)
         if process.setback:
@@ -208,10 +221,9 @@ class Supervisor:
         return process.failure or _after_setback(
             RUNNING if process.is_running or process.setback else READY, process)
 
-    def _note(self, offer: Offer, config: SiteConfig, permission: Permission | None, datasets: list[str]
-              ) -> None:
+    def _note(self, offer: Offer, approval: bool, permission: Permission | None, datasets: list[str]) -> None:
         """Precedes the start, so that a site that cannot record a question does not answer it."""
-        given, approval = self._inputs.get(offer.input), needs_approval(offer, config)
+        given = self._inputs.get(offer.input)
         entry = answered.entry_for(offer, given, permission, datasets, offer.approval if approval else None)
         if entry != self._noted.get(offer.uid) and answered.note(self._folder, offer, entry):
             words = words_of(offer.task, given) if is_question(offer.task, offer.has_app) else []
@@ -256,8 +268,11 @@ class Supervisor:
                 return Status("waiting", str(problem))
         return None
 
-    def _worker_config(self, offer: Offer, config: SiteConfig, data: dict[str, pathlib.Path]) -> WorkerConfig:
+    def _worker_config(self, offer: Offer, config: SiteConfig, data: dict[str, pathlib.Path],
+                       disclosure: consent.Disclosure) -> WorkerConfig:
         keys = offer.group.floor() if offer.group and offer.protection == "masked" else {}
+        if offer.task != TRAINING or disclosure.needs_approval:
+            keys |= {"cohort": offer.sites, "needs_all": offer.task != TRAINING}
         paths = {name: str(path) for name, path in data.items()}
         return WorkerConfig(
             task=offer.task, input=self._inputs.get(offer.input),
@@ -265,10 +280,10 @@ class Supervisor:
             federation=offer.federation(self._server), code=offer.code, extra=offer.extra,
             seed=offer.seed, data=paths,
             floor={**config.privacy, **keys}, journal=str(self._folder.journal),
-            min_cell=min_cell_of(config, offer.task), needs_masks=config.protection == "masked",
-            min_pooled_cell=config.min_pooled_cell if offer.task == ANALYSIS else None,
-            shows_own=config.allows_site_totals, tables=_formats(config, data.values()),
-            subsets=str(self._folder.path / subsets.FILE) if config.prepared["where"] else None,
+            min_cell=config.min_cell, min_pooled_cell=config.min_pooled_cell,
+            needs_masks=offer.protection == "masked" and config.protection != "plain",
+            shows_own=disclosure.shows_own, tables=_formats(config, data.values()),
+            subsets=str(self._folder.path / subsets.FILE),
             token_callback=named_callback(), place=self.place,
             max_memory=config.max_memory, launch=config.launch, share_errors=config.share_errors)
 
@@ -305,7 +320,7 @@ def _after_setback(status: Status, process: RunProcess) -> Status:
 
 def _hint(status: Status, process: RunProcess) -> str:
     """What only the site's administrator sees."""
-    if status in (UNAPPROVED, UNAPPROVED_RUN, UNCONFIRMED):
+    if status.code in (UNAPPROVED.code, UNAPPROVED_RUN.code, UNCONFIRMED.code, CONSENT):
         return "; see 'anabranch site review'"
     if status == BLOCKED:
         return f"; end the process that has {process.lock} open"

@@ -21,9 +21,9 @@ class WorkerConfig:
 
     data: the path of each dataset that the run may read
     floor: the arguments of the site's privacy floor
-    min_cell: the limit for the site's own rows, which `min_cell_of` chooses for the task
+    min_cell, min_pooled_cell: as in site.yaml
     shows_own: whether the site has consented to its own totals in this run, in site.yaml or by an approval
-    subsets: the file of remembered subsets, if the site permits `where`
+    subsets: the file of remembered subsets
     place: from `copies.place_of`
     holds_round: whether the round waits while the site retries after an error
     """

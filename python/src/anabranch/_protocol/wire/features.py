@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from anabranch._protocol.wire.records import Fields
 
-PROTOCOL = 6  # in check-ins, reports and submissions; see docs/protocol.md
+PROTOCOL = 7  # in check-ins, reports and submissions; see docs/protocol.md
 FEATURES = "tensor-lists", "link-rates"
 PROVISIONAL = "provisional-count"  # a feature only of a site that has not counted its rows yet
 _EVALUATOR = "evaluator"  # a feature only of a site that does not train

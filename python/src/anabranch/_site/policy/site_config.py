@@ -33,8 +33,9 @@ WHOLE = "a whole number from 1"
 class SiteConfig:
     """The keys of docs/sites.md, with absolute paths.
 
+    protection: None unless the site has set it. Then a run without masks waits for the site's consent
     privacy: the arguments of PrivacyFloor other than the protection and its keys
-    min_cell: None unless the site has set it, because statistics and evaluations have different defaults
+    min_cell: None unless the site has set it, because the default depends on what a run shows
     tables: the formats that the site states, for `table_format.declare`
     analyses: the permitted columns, by dataset and kind
     trees: the limits on boosting, by their keys under privacy
@@ -54,7 +55,7 @@ class SiteConfig:
     launch: list[str]
     reviewers: list[str]
     share_errors: bool
-    protection: str
+    protection: str | None
     privacy: dict[str, Any]
     statistics: dict[str, list[str]]
     min_cell: int | None
@@ -88,7 +89,7 @@ class SiteConfig:
             # Two runs would each take the whole budget, or the same GPUs and port.
             keys.one("max_runs", _count, "a whole number from 1", 1 if max_memory or launch else 2),
             launch, [key.lower() for key in keys.many("reviewers", re.compile(r"[^\s,]+").findall)],
-            keys.flag("share_errors"), keys.word("privacy.protection", PROTECTIONS) or "plain",
+            keys.flag("share_errors"), keys.word("privacy.protection", PROTECTIONS),
             {"noise": noise, "allow_signs": keys.flag("privacy.allow_signs"),
              "epsilon": keys.one("privacy.epsilon", _between(0, math.inf), "a number above 0", 0.0),
              "delta": keys.one("privacy.delta", _between(0, 1), "a number between 0 and 1", 1e-5),
@@ -115,9 +116,6 @@ class SiteConfig:
         keys.require_all_used()
         if config.scheme and config.protection != "masked":
             raise AnabranchError(f"{file}: privacy.scheme needs privacy.protection: masked")
-        if config.min_cell and config.min_pooled_cell:
-            raise AnabranchError(f"{file}: privacy.min_cell limits the site's own rows, and "
-                                 "privacy.min_pooled_cell those of all sites instead: remove one of them")
         if not all(re.fullmatch("[0-9a-f]{64}", key) for key in config.reviewers):
             raise AnabranchError(f"{file}: each of the reviewers is a public key of 64 hexadecimal digits")
         if config.privacy["epsilon"] and not config.privacy["noise"]:
@@ -126,6 +124,11 @@ class SiteConfig:
             if unknown := listed.keys() - config.data.keys():
                 raise AnabranchError(f"{file}: {_not_a_dataset(section, min(unknown), config.data)}")
         return config
+
+    @property
+    def consents_to_all(self) -> bool:
+        """Whether no run waits for this site's consent, whatever it shows."""
+        return self.protection == "plain" and self.allows_site_totals
 
     def require_data(self) -> None:
         for name, path in self.data.items():

@@ -7,9 +7,11 @@ import dataclasses
 import functools
 import json
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
+from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
 from anabranch._protocol.privacy._schemes import SCHEMES
 from anabranch._questions.analyses import versions
 from anabranch._questions.analyses.definition import APP, BOOSTING, EVALUATION, PERMISSIONS, Analysis
@@ -17,10 +19,9 @@ from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.prepared_query import preparation_of, read_query
 from anabranch._questions.totals.query import LAYOUT
-from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._site.policy.permissions import STATISTICS, TRAINING, Permission, lacking
 from anabranch._site.policy.site_config import SiteConfig
-from anabranch._tables.preparation import NONE, SITE, Preparation
+from anabranch._tables.preparation import NONE, Preparation
 from anabranch.errors import AnabranchError
 
 ANALYSIS = "analysis"
@@ -75,6 +76,21 @@ class Use:
                    analysis.preparation)
 
 
+class Consent(NamedTuple):
+    """why: the reason that a run shows the site's own sums, as in "it is not masked"; empty if it hides them
+
+    is_given: whether site.yaml alone consents to the site's own totals in such a run
+    """
+
+    why: str
+    is_given: bool
+
+    @property
+    def is_missing(self) -> bool:
+        """Whether the run waits until the site approves it."""
+        return bool(self.why) and not self.is_given
+
+
 @functools.lru_cache(64)
 def _parsed(task: str, text: str, has_app: bool) -> Use | str:
     """A site's main loop asks about each offer many times. Text says why the input cannot be read."""
@@ -85,14 +101,15 @@ def _parsed(task: str, text: str, has_app: bool) -> Use | str:
 
 
 def objection(config: SiteConfig, task: str, given: Document | None, submitter: str | None, protection: str,
-              *, noise: str = "none", has_app: bool = False, scheme: str | None = None
-              ) -> RefusalError | None:
+              *, noise: str = "none", has_app: bool = False, scheme: str | None = None,
+              sites: int = FEWEST_SITES) -> RefusalError | None:
     """Returns why the site refuses a run before it reads any data, or None.
 
     given: the run's input
     submitter: None leaves out the rules on who may submit
     protection, noise: the run's `protection.kind` and `noise.by`
     scheme: its `protection.scheme`; None leaves out the rule on that
+    sites: how many the run has
     """
     if submitter is not None and config.researchers is not None and submitter not in config.researchers:
         return RefusalError(f"researchers in site.yaml lacks {submitter}",
@@ -100,7 +117,7 @@ def objection(config: SiteConfig, task: str, given: Document | None, submitter: 
                             "permission")
     if task not in TASKS:
         return RefusalError("the site needs a newer release for this kind of run", UPGRADE, "outdated")
-    if below := _below_floor(config, task, protection, noise):
+    if below := _below_floor(config, task, protection, noise, sites):
         return below
     if scheme and scheme not in SCHEMES:
         return RefusalError("the site needs a newer release for this protection.scheme", UPGRADE, "outdated")
@@ -123,17 +140,13 @@ def limits_of(config: SiteConfig, is_masked: bool) -> Limits:
     return Limits(config.min_cell, is_masked, config.min_pooled_cell)
 
 
-def min_cell_of(config: SiteConfig, task: str) -> int | None:
-    """The limit on the site's own counts in this task, if it has set one.
-
-    Statistics and evaluations send their counts before any pooled one is known. They can keep a pooled limit
-    only by keeping it at the site, which groups rows and refuses nothing.
-    """
-    if config.min_pooled_cell and task == STATISTICS:
-        return config.min_pooled_cell
-    if config.min_pooled_cell and task == EVALUATION:
-        return max(config.min_pooled_cell, int(config.privacy["min_rows"]), DEFAULT_MIN_CELL)
-    return config.min_cell
+def consent_of(config: SiteConfig, use: Use, protection: str, sites: int) -> Consent:
+    """protection: the run's `protection.kind`. sites: how many it has"""
+    if sites < FEWEST_SITES:
+        return Consent("it has fewer than three sites", config.consents_to_all)
+    if protection != "masked":
+        return Consent("it is not masked", config.consents_to_all)
+    return Consent("it asks for results by site" if use.shows_site_totals else "", config.allows_site_totals)
 
 
 def fitting(config: SiteConfig, use: Use, submitter: str | None) -> list[Permission]:
@@ -175,13 +188,16 @@ def _require_current(task: str, given: Document | None, use: Use) -> None:
         versions.require_current((given or {}).get("version"))
 
 
-def _below_floor(config: SiteConfig, task: str, protection: str, noise: str) -> RefusalError | None:
+def _below_floor(config: SiteConfig, task: str, protection: str, noise: str, sites: int
+                 ) -> RefusalError | None:
     """The client checks every plan's protection and noise again, whatever the offer says."""
     wanted = config.privacy["noise"]
     if task != TRAINING and wanted:
         return RefusalError("the site requires noise, which exact totals do not have", "leave this site out",
                             "floor")
-    if config.protection == "masked" and protection != "masked":
+    # A validation at one or two sites cannot have masks, so it waits for the site's approval instead.
+    is_validation = task == EVALUATION and sites < FEWEST_SITES
+    if config.protection == "masked" and protection != "masked" and not is_validation:
         return RefusalError("the site requires protection.kind=masked",
                             "submit the run with protection.kind=masked", "floor")
     if wanted not in (None, noise):
@@ -264,10 +280,6 @@ def _not_prepared(config: SiteConfig, use: Use) -> RefusalError | None:
             return RefusalError(f"{section}.{use.dataset} in site.yaml lacks {_listed(others)}",
                                 f"ask the site to permit {_named(others)} under {section}, or change "
                                 f"{section}", "permission")
-    if use.shows_site_totals and not config.allows_site_totals:
-        return RefusalError(f"{SITE} shows the site's own totals, which it has not permitted "
-                            "(privacy.allow_site_totals)", f"ask the site to permit that, or remove {SITE}",
-                            "permission")
     return None
 
 

@@ -11,7 +11,7 @@ public final class ProtocolVersion {
   public static final int PLAIN = 0;
 
   public static final int RELEASE_0_5 = 5;
-  public static final int CURRENT = 6;
+  public static final int CURRENT = 7;
 
   /** Release 0.5 states no number, and only it lists this feature. */
   private static final Pattern AGENT_OF_0_5 = Pattern.compile(" features=.*\\blr2\\b");

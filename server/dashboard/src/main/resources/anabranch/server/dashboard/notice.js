@@ -6,6 +6,7 @@ const MOST_NOTED_SITES = 20;
 /** For a site that waits for its administrator, by its code. */
 const SITE_STEPS = new Map([
   ["code-approval", "approve the code"], ["analysis-approval", "approve the run"], ["key-confirmation", "confirm the keys"],
+  ["consent", "consent to the run"],
 ]);
 
 /** For a failure whose status has no remedy, by reason code. */

@@ -76,7 +76,8 @@ public record RunAdmission(
       List<String> sites,
       List<String> openers,
       Map<String, String> settings,
-      FederationConfig config) {
+      FederationConfig config,
+      List<String> warnings) {
     public Map<String, String> effective() {
       Map<String, String> effective = new TreeMap<>(config.publicSettings());
       effective.remove("federation");
@@ -118,11 +119,10 @@ public record RunAdmission(
     }
     List<String> sites = sites(request);
     boolean trains = request.task().equals(RunDefinition.TRAINING);
-    Map<String, String> given =
-        MaskScheme.chosen(
-            settings.resolve(request.settings(), sites.size(), trains),
-            request.settings(),
-            topics.membership().openers());
+    RunProtection protection =
+        RunProtection.choose(
+            settings, request.settings(), sites.size(), trains, topics.membership().openers());
+    Map<String, String> given = protection.settings();
     List<String> openers =
         RunSettings.protection(given) == Protection.Kind.MASKED ? openers(sites, given) : List.of();
     Map<String, String> resolved =
@@ -140,15 +140,17 @@ public record RunAdmission(
         "training.extra and the reviewers' signatures take %d bytes, and the limit is %d: move long values into the app",
         offered,
         MAX_OFFER_BYTES);
-    return new Draft(sites, openers, resolved, config);
+    return new Draft(sites, openers, resolved, config, protection.warnings());
   }
 
   /** Whom a submission would involve. */
-  Map<String, List<String>> members(Submission request) throws ConfigException {
+  Map<String, List<String>> members(Submission request) throws ConfigException, IOException {
     request.requireCurrent();
     List<String> sites = sites(request);
     Map<String, String> asked = Objects.requireNonNullElse(request.settings(), Map.of());
-    Map<String, String> given = settings.resolve(asked, sites.size(), false);
+    Map<String, String> given =
+        RunProtection.choose(settings, asked, sites.size(), false, topics.membership().openers())
+            .settings();
     boolean hasServers =
         RunSettings.protection(given) == Protection.Kind.MASKED
             && !RunSettings.masksBetweenSites(given);
@@ -194,7 +196,8 @@ public record RunAdmission(
     RunQuestion.requireReadable(definition, request.input());
     definition = new RunSources(store).admit(definition, request.input(), researcher);
 
-    List<String> warnings = new ArrayList<>(ConfigWarnings.atStartup(config));
+    List<String> warnings = new ArrayList<>(draft.warnings());
+    warnings.addAll(ConfigWarnings.atStartup(config));
     ConfigWarnings.ofStopMetric(config).ifPresent(warnings::add);
     if (!membership.hasAcls() && sites.size() < membership.sites().size()) {
       warnings.add(
@@ -311,8 +314,8 @@ public record RunAdmission(
           String.join(", ", run.definition().sites()));
     }
     require(
-        !run.definition().task().equals(RunDefinition.ANALYSIS) || !run.hasCompletedRound(),
-        "run %d has sums of all its sites, and a sum without some would reveal their values: bring them back, or submit the analysis again with --sites",
+        run.trains() || !run.hasCompletedRound(),
+        "run %d has sums of all its sites, and a sum without some would reveal their values: bring them back, or submit it again with --sites",
         run.id());
     MaskScheme.requireNoOpenSum(run, () -> MaskScheme.hasOpenRound(run, admin));
     RunDefinition rest = run.current().without(absent);

@@ -30,6 +30,8 @@ import java.util.stream.Stream;
  */
 @Internal
 public final class RunSettings {
+  public static final String PROTECTION = "protection.kind";
+
   private static final String SIZE = "cohort.size";
   private static final String AVAILABLE = "cohort.min-available";
   private static final String QUORUM = "round.quorum";
@@ -65,7 +67,9 @@ public final class RunSettings {
     if (!trains) {
       // Compression, clipping or a server optimizer would change the sums.
       all.keySet().retainAll(List.of("round.deadline", "round.max-deadline", RunDefinition.SCHEME));
-      all.put("protection.kind", protection(server).name().toLowerCase(Locale.ROOT));
+      if (statesProtection(server)) {
+        all.put(PROTECTION, protection(server).name().toLowerCase(Locale.ROOT));
+      }
     }
     all.replaceAll((key, value) -> isForSites(key) ? value : Secrets.hideParameters(value));
     all.putAll(own);
@@ -111,6 +115,11 @@ public final class RunSettings {
 
   public static Protection.Kind protection(Map<String, String> settings) {
     return FederationConfigLoader.protection(lines(settings)).orElse(Protection.Kind.PLAIN);
+  }
+
+  /** Whether the settings name a protection, directly or by a preset. */
+  public static boolean statesProtection(Map<String, String> settings) {
+    return settings.containsKey(PROTECTION) || protection(settings) != Protection.Kind.PLAIN;
   }
 
   public static boolean masksBetweenSites(Map<String, String> settings) {

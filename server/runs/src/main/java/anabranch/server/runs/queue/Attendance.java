@@ -12,6 +12,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 
@@ -37,7 +38,10 @@ record Attendance(Run run) {
             Reason.Code.SITE_RUNS_TWICE,
             text,
             "ask that site to stop one of its two copies, and the run continues by itself")
-        : new Reason(Reason.Code.AWAITING_SITES, text, ifRevoked());
+        : new Reason(
+            Reason.Code.AWAITING_SITES,
+            text,
+            Optional.ofNullable(ifRevoked()).orElseGet(this::ifUnconsented));
   }
 
   /** Empty unless so many sites have failed, refused or been revoked that waiting cannot help. */
@@ -65,6 +69,18 @@ record Attendance(Run run) {
         Reason.Code.REFUSED,
         "refused by " + list(refusing, site -> sites().get(site).cause()),
         remedies);
+  }
+
+  /** Null if no site has yet to consent. */
+  private String ifUnconsented() {
+    List<String> asked =
+        run.sitesIn(Kind.WAITING).stream()
+            .filter(site -> sites().get(site).awaitsConsent())
+            .toList();
+    return asked.isEmpty()
+        ? null
+        : "ask the administrator of %s to read 'anabranch site review' and approve the run"
+            .formatted(list(asked, site -> ""));
   }
 
   /** Null if no site is revoked. Resuming alone would only wait for them. */

@@ -55,6 +55,8 @@ public record Inbox(
    * @param encoding the run's preset, and the {@code encoding.*} keys that it sets; null if they
    *     are not stated
    * @param scheme {@code between-sites} if the sites mask among themselves; otherwise null
+   * @param sites those that have not been left out; null if the inbox has no room for them yet
+   * @param exposed the sites whose totals follow from this run and an earlier one without them
    */
   public record Offer(
       int id,
@@ -74,8 +76,15 @@ public record Inbox(
       String submitter,
       @JsonInclude(JsonInclude.Include.NON_NULL) List<String> readers,
       @JsonInclude(JsonInclude.Include.NON_NULL) Map<String, String> encoding,
-      @JsonInclude(JsonInclude.Include.NON_NULL) String scheme) {
-    static Offer of(Run run, List<String> readers, Map<String, String> encoding) {
+      @JsonInclude(JsonInclude.Include.NON_NULL) String scheme,
+      @JsonInclude(JsonInclude.Include.NON_NULL) List<String> sites,
+      @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> exposed) {
+    static Offer of(
+        Run run,
+        List<String> readers,
+        Map<String, String> encoding,
+        List<String> sites,
+        List<String> exposed) {
       RunDefinition fixed = run.definition();
       String state = run.status().state() == RunStatus.State.RUNNING ? RUNNING : "waiting";
       return new Offer(
@@ -96,7 +105,9 @@ public record Inbox(
           fixed.submitter(),
           readers,
           encoding,
-          fixed.masksBetweenSites() ? fixed.effective().get(RunDefinition.SCHEME) : null);
+          fixed.masksBetweenSites() ? fixed.effective().get(RunDefinition.SCHEME) : null,
+          sites,
+          exposed);
     }
   }
 

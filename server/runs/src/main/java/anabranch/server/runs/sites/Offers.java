@@ -19,14 +19,18 @@ import java.util.function.Function;
 /** Builds the inboxes of the members. */
 @Internal
 public final class Offers {
-  /** For the readers and encodings in one inbox. Its other content takes up to 800 KB of 1 MB. */
+  /** For the readers and encodings in one inbox. Its other content takes up to 880 KB of 1 MiB. */
   private static final int MAX_DESCRIPTION_BYTES = 150_000;
+
+  /** For the runs' lists of sites in one inbox. */
+  private static final int MAX_SITE_BYTES = 80_000;
 
   private static final int BYTES_AROUND_TEXT = 3;
 
   private final Function<String, Optional<Inbox.Group>> groups;
   private final List<Researcher> researchers;
   private final Map<String, Inbox> inboxes = new HashMap<>();
+  private final Map<String, Integer> named = new HashMap<>();
   private final Map<String, Integer> described = new HashMap<>();
 
   private Offers(Function<String, Optional<Inbox.Group>> groups, List<Researcher> researchers) {
@@ -52,8 +56,12 @@ public final class Offers {
 
   private void add(Run run) {
     RunStatus status = run.status();
-    Inbox.Offer brief = Inbox.Offer.of(run, null, null);
-    Inbox.Offer whole = Inbox.Offer.of(run, readersOf(run), encodingOf(run));
+    Inbox.Offer brief = Inbox.Offer.of(run, null, null, null, List.of());
+    List<String> sites = run.current().sites();
+    List<String> exposed = exposedIn(run);
+    Inbox.Offer listed = Inbox.Offer.of(run, null, null, sites, exposed);
+    Inbox.Offer whole = Inbox.Offer.of(run, readersOf(run), encodingOf(run), sites, exposed);
+    int siteBytes = bytesOf(sites) + bytesOf(exposed);
     int bytes = descriptionBytes(whole);
     for (String member : run.current().members()) {
       Inbox inbox = inboxes.get(member);
@@ -67,9 +75,11 @@ public final class Offers {
         isOffered = false;
       }
       if (isOffered) {
+        // A site waits for the list of sites, which a run gets once earlier runs have ended.
+        boolean isListed = isSite && named.merge(member, siteBytes, Integer::sum) <= MAX_SITE_BYTES;
         boolean isDescribed =
-            isSite && described.merge(member, bytes, Integer::sum) <= MAX_DESCRIPTION_BYTES;
-        inbox.runs().add(isDescribed ? whole : brief);
+            isListed && described.merge(member, bytes, Integer::sum) <= MAX_DESCRIPTION_BYTES;
+        inbox.runs().add(isDescribed ? whole : isListed ? listed : brief);
         groups.apply(status.group()).ifPresent(keys -> inbox.groups().put(status.group(), keys));
         Provenance used = status.provenance().get(member);
         if (used != null) {
@@ -80,6 +90,16 @@ public final class Offers {
         }
       }
     }
+  }
+
+  /** A site cannot know of a run that it had no part in, so the other sites tell it. */
+  private static List<String> exposedIn(Run run) {
+    return run.status().sites().values().stream()
+        .flatMap(state -> state.exposes().stream())
+        .distinct()
+        .filter(run.current().sites()::contains)
+        .sorted()
+        .toList();
   }
 
   private List<String> readersOf(Run run) {
@@ -115,6 +135,10 @@ public final class Offers {
       texts.addAll(offer.encoding().keySet());
       texts.addAll(offer.encoding().values());
     }
+    return bytesOf(texts);
+  }
+
+  private static int bytesOf(List<String> texts) {
     return texts.stream().mapToInt(text -> text.length() + BYTES_AROUND_TEXT).sum();
   }
 }

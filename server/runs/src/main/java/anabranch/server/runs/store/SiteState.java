@@ -3,6 +3,7 @@ package anabranch.server.runs.store;
 
 import anabranch.protocol.Internal;
 import com.fasterxml.jackson.annotation.JsonInclude;
+import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
 
@@ -13,13 +14,15 @@ import java.util.regex.Pattern;
  * @param detail for people. It ends with the remedy, because older servers show only this
  * @param remedy for a refusal, or null
  * @param code tells programs what the detail means. Releases 0.3 and 0.4 report none
+ * @param exposes the run's sites whose totals would follow from it and an earlier run of this site
  */
 @Internal
 public record SiteState(
     String state,
     String detail,
     @JsonInclude(JsonInclude.Include.NON_NULL) String remedy,
-    @JsonInclude(JsonInclude.Include.NON_NULL) String code) {
+    @JsonInclude(JsonInclude.Include.NON_NULL) String code,
+    @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> exposes) {
 
   /** The states that this release knows. */
   public enum Kind {
@@ -45,6 +48,7 @@ public record SiteState(
   }
 
   private static final int MAX_LENGTH = 500;
+  private static final int MAX_EXPOSED = 500;
   private static final Pattern SETBACK = Pattern.compile("^(retrying|restarting) after: ");
 
   public static final SiteState RUNS_TWICE =
@@ -55,6 +59,14 @@ public record SiteState(
     detail = printable(detail);
     remedy = remedy == null || remedy.isBlank() ? null : printable(remedy);
     code = code == null || code.isBlank() ? null : printable(code);
+    exposes =
+        exposes == null
+            ? List.of()
+            : exposes.stream().limit(MAX_EXPOSED).map(SiteState::printable).toList();
+  }
+
+  public SiteState(String state, String detail, String remedy, String code) {
+    this(state, detail, remedy, code, List.of());
   }
 
   public static SiteState of(Kind kind) {
@@ -87,7 +99,12 @@ public record SiteState(
   public boolean awaitsApproval() {
     return code == null
         ? is(Kind.WAITING) && detail.equals("the code awaits approval")
-        : code.equals("code-approval") || code.equals("analysis-approval");
+        : code.equals("code-approval") || code.equals("analysis-approval") || awaitsConsent();
+  }
+
+  /** Whether the run would show a site's own sums, to which this site has yet to consent. */
+  public boolean awaitsConsent() {
+    return "consent".equals(code);
   }
 
   /** A failure, or an error after which the site tries again. */

@@ -15,6 +15,8 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class MaskSchemeTest {
   @TempDir Path folder;
@@ -60,11 +62,11 @@ class MaskSchemeTest {
     assertThatCode(() -> MaskScheme.requireNoOpenSum(run, () -> false)).doesNotThrowAnyException();
   }
 
-  @Test
-  void siteCannotBeLeftOutOfAnAnalysisWithSumsEvenWithoutMasks() throws Exception {
+  @ParameterizedTest
+  @ValueSource(strings = {"analysis", "statistics", "evaluation"})
+  void siteCannotBeLeftOutOfAQuestionWithSumsEvenWithoutMasks(String task) throws Exception {
     Run run =
-        TestRuns.store(
-            new RunStore(folder), 1, List.of("a", "b", "c", "d"), Map.of("task", "analysis"));
+        TestRuns.store(new RunStore(folder), 1, List.of("a", "b", "c", "d"), Map.of("task", task));
     Files.writeString(run.reports(), "{\"outcome\":\"COMPLETED\"}\n");
     RunSettings settings = new RunSettings(TestRuns.SERVER, null);
 

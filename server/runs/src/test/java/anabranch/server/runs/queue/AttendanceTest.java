@@ -3,6 +3,8 @@ package anabranch.server.runs.queue;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import anabranch.server.runs.sites.Inbox;
+import anabranch.server.runs.sites.Offers;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunEvent;
 import anabranch.server.runs.store.RunStore;
@@ -12,7 +14,9 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -48,5 +52,31 @@ class AttendanceTest {
 
     assertThat(remedy).contains("submit another run");
     assertThat(remedy.contains("--without a")).isEqualTo(isAdvised);
+  }
+
+  @Test
+  void waitingRunNamesTheSitesThatMustConsentAndTellsThemWhy() throws IOException {
+    Map<String, String> effective = Map.of("seed", "1", "cohort.min-available", "3");
+    Map<String, SiteState> states =
+        Map.of(
+            "a", new SiteState("ready", "", null, null, List.of("c", "stranger")),
+            "b", SiteState.of(SiteState.Kind.WAITING),
+            "c", new SiteState("waiting", "it awaits consent", null, "consent"));
+    Run run =
+        TestRuns.after(
+            TestRuns.store(
+                new RunStore(folder), 1, List.of("a", "b", "c"), Map.of("effective", effective)),
+            new RunEvent.Enqueued(),
+            new RunEvent.SitesSeen(states, Set.of()));
+
+    Inbox.Offer offer =
+        Offers.of(List.of(run), states.keySet(), id -> Optional.empty(), null)
+            .get("c")
+            .runs()
+            .getFirst();
+
+    assertThat(new Attendance(run).awaited().remedy()).contains("of c to", "site review");
+    assertThat(offer.sites()).containsExactly("a", "b", "c");
+    assertThat(offer.exposed()).containsExactly("c");
   }
 }

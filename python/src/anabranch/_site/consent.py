@@ -1,0 +1,80 @@
+# SPDX-License-Identifier: Apache-2.0
+"""What a run would show of single sites, and whether this site has consented to that."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Sequence
+
+from anabranch._base.documents import Document
+from anabranch._site import site_sets
+from anabranch._site.offers import Offer
+from anabranch._site.policy import site_rules
+from anabranch._site.policy.permissions import TRAINING
+from anabranch._site.policy.site_config import SiteConfig
+from anabranch._site.site_folder import SiteFolder
+from anabranch._site.site_sets import Difference, Question
+
+
+@dataclasses.dataclass(frozen=True)
+class Disclosure:
+    """One run at this site.
+
+    own: whether the run itself shows the site's own sums, and whether site.yaml consents to that
+    differences: from earlier questions, as far as this site remembers them
+    asked_for: the sites whose totals follow from an earlier run, and for which this site must approve the run
+    untold: the run's other sites that must consent, and that the server has not told yet
+    exposes: the same, whether they have been told or not
+    approved_for: the `asked_for` that the site's approval covers; None without an approval
+    """
+
+    question: Question
+    own: site_rules.Consent
+    differences: Sequence[Difference]
+    asked_for: Sequence[str]
+    exposes: Sequence[str]
+    untold: Sequence[str]
+    approved_for: Sequence[str] | None
+
+    @property
+    def needs_approval(self) -> bool:
+        return self.own.is_missing or bool(self.asked_for)
+
+    @property
+    def lacks_consent(self) -> bool:
+        return self.needs_approval and (
+            self.approved_for is None or not set(self.asked_for) <= set(self.approved_for))
+
+    @property
+    def shows_own(self) -> bool:
+        """An approval for another reason is no consent to the site's own totals."""
+        return self.own.is_given or bool(self.own.why) and self.approved_for is not None
+
+    @property
+    def why(self) -> str:
+        """For the researcher, who may not learn of other runs."""
+        return self.own.why if self.own.is_missing else (
+            "its sites differ from those of an earlier run by one or two, so the two results would show the "
+            f"totals of {', '.join(self.asked_for)}")
+
+
+def disclosure_of(offer: Offer, given: Document | None, config: SiteConfig, folder: SiteFolder) -> Disclosure:
+    """Raises AnabranchError if the run's input cannot be read."""
+    use = site_rules.Use.of(offer.task, given, offer.has_app)
+    run, sites = folder.run(offer), offer.sites or []
+    question = Question(run.name, use.dataset, sites, site_sets.requested(run))
+    differences = [] if offer.task == TRAINING else site_sets.differences(folder.path, question)
+    differing = {*offer.exposed}.union(*(each.sites for each in differences))
+    # Each site of the run decides for itself. Those that remain decide for one that has left.
+    asked_for = set() if config.allows_site_totals else differing & {folder.name}
+    asked_for |= set() if config.consents_to_all else differing.difference(sites)
+    exposes = {site for each in differences for site in each.unaware}
+    return Disclosure(question, site_rules.consent_of(config, use, offer.protection, len(sites)), differences,
+                      sorted(asked_for), sorted(exposes), sorted(exposes.difference(offer.exposed)),
+                      folder.approved_for(offer))
+
+
+def clear(disclosure: Disclosure, offer: Offer, folder: SiteFolder) -> None:
+    """Lets a process continue that waits with its contributing sites, if nothing is missing for those."""
+    if disclosure.question.contributing is not None and not (disclosure.lacks_consent or disclosure.untold):
+        site_sets.clear(folder.path, folder.run(offer), disclosure.question)

@@ -1,0 +1,97 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Remembers with which sites this one has answered questions, because two answers can be subtracted.
+
+Only the service reads and writes that memory, so concurrent runs are checked one after the other. A run's
+process states the contributing sites in a file, and waits until the service has deleted that file.
+"""
+
+from __future__ import annotations
+
+import pathlib
+import time
+from collections.abc import Collection, Sequence
+from typing import NamedTuple
+
+from anabranch._base import documents
+from anabranch._base._durable import delete
+from anabranch._base.documents import Document
+from anabranch._base.presence import exists
+from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
+
+FILE = "site-sets.json"  # outside the runs' folders, so that pruning keeps it
+_REQUEST = "contributing.json"
+_POLL_SECONDS = 0.02
+
+
+class Question(NamedTuple):
+    """run: the name of its folder. dataset: None for an app that opens the files itself
+
+    sites: all that the run has. contributing: those that have rows for it; None before the roll call
+    """
+
+    run: str
+    dataset: str | None
+    sites: Sequence[str]
+    contributing: Sequence[str] | None = None
+
+
+class Difference(NamedTuple):
+    """The one or two sites whose totals follow from a question and the earlier one of `run`.
+
+    unaware: those of them that had no part in the earlier run, and so cannot know of it
+    """
+
+    run: str
+    sites: frozenset[str]
+    unaware: frozenset[str]
+
+
+def await_clearance(run: pathlib.Path, contributing: Sequence[str]) -> None:
+    """Called in a run's process before any value leaves. If consent is missing, the service ends it."""
+    documents.write(run / _REQUEST, {"sites": sorted(contributing)})
+    while is_requested(run):
+        time.sleep(_POLL_SECONDS)
+
+
+def is_requested(run: pathlib.Path) -> bool:
+    return exists(run / _REQUEST)
+
+
+def requested(run: pathlib.Path) -> list[str] | None:
+    """The contributing sites for which the run's process awaits clearance."""
+    return list(documents.read(run / _REQUEST)["sites"]) if is_requested(run) else None
+
+
+def clear(state: pathlib.Path, run: pathlib.Path, question: Question) -> None:
+    """Remembers the question, and only then lets its process continue."""
+    entry, known = question._asdict(), _entries(state)
+    if entry not in known:
+        documents.write(state / FILE, {"questions": [*known, entry]})
+    delete(run / _REQUEST)
+
+
+def differences(state: pathlib.Path, question: Question) -> list[Difference]:
+    """Compares with the questions that were cleared before this one. Later ones are compared with it."""
+    known = [Question(**entry) for entry in _entries(state)]
+    own = [each for each in known if (each.run, each.sites) == (question.run, question.sites)]
+    if question.contributing is None and own:
+        question = own[-1]
+    found: dict[tuple[frozenset[str], frozenset[str]], Difference] = {}
+    for earlier in known[:known.index(question)] if question in known else known:
+        if earlier.run != question.run and earlier.dataset == question.dataset:
+            sites = frozenset(earlier.contributing or ()) ^ frozenset(_expected(question, earlier))
+            if 0 < len(sites) < FEWEST_SITES:
+                unaware = sites.difference(earlier.sites)
+                found[sites, unaware] = Difference(earlier.run, sites, unaware)
+    return list(found.values())
+
+
+def _expected(question: Question, earlier: Question) -> Collection[str]:
+    """Before the roll call, a site that was empty is taken to be empty again."""
+    if question.contributing is not None:
+        return question.contributing
+    return set(question.sites) - set(earlier.sites).difference(earlier.contributing or ())
+
+
+def _entries(state: pathlib.Path) -> list[Document]:
+    return list(documents.read(state / FILE)["questions"]) if exists(state / FILE) else []
