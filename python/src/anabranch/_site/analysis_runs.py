@@ -68,7 +68,8 @@ def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
 
     read_at, is_masked = time.time(), floor.protection == "masked"
     rows = kinds.rows_of(paths[analysis.dataset], analysis, limit)
-    limits = Limits(config.min_cell, is_masked, config.min_pooled_cell)
+    limits = Limits(config.min_cell, is_masked, config.min_pooled_cell,
+                    shows_tree_cells=config.shows_tree_cells)
     site = analysis_site(analysis, rows, limits, floor.min_rows, generator, require_budget,
                          _subsets(config, paths, analysis, analysis.dataset), limit)
     # The size of a subset may leave only once the site has remembered that subset.

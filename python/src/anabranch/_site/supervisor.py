@@ -283,6 +283,7 @@ class Supervisor:
             min_cell=config.min_cell, min_pooled_cell=config.min_pooled_cell,
             needs_masks=offer.protection == "masked" and config.protection != "plain",
             shows_own=disclosure.shows_own, tables=_formats(config, data.values()),
+            shows_tree_cells=bool(config.trees["allow_small_tree_cells"]),
             subsets=str(self._folder.path / subsets.FILE),
             token_callback=named_callback(), place=self.place,
             max_memory=config.max_memory, launch=config.launch, share_errors=config.share_errors)

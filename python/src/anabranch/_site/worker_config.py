@@ -45,6 +45,7 @@ class WorkerConfig:
     min_cell: int | None = None
     min_pooled_cell: int | None = None
     shows_own: bool = False
+    shows_tree_cells: bool = False
     subsets: str | None = None
     place: str = ""
     max_memory: int | None = None

@@ -51,6 +51,7 @@ class Limits:
     checks_design: False judges each column alone
     is_by_site: whether "@site" shows the site's own numbers, which masks would otherwise hide
     shows_own: whether the site has consented to numbers that rest on fewer than three sites
+    shows_tree_cells: whether it has consented to open histograms (privacy.allow_small_tree_cells)
     """
 
     min_cell: int | None = None
@@ -59,6 +60,7 @@ class Limits:
     checks_design: bool = True
     is_by_site: bool = False
     shows_own: bool = False
+    shows_tree_cells: bool = False
     agreed: Terms | None = None
 
     def agree(self, seat: Seat) -> Program[Limits]:

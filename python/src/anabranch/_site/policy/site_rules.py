@@ -137,7 +137,8 @@ def objection(config: SiteConfig, task: str, given: Document | None, submitter: 
 
 
 def limits_of(config: SiteConfig, is_masked: bool) -> Limits:
-    return Limits(config.min_cell, is_masked, config.min_pooled_cell)
+    return Limits(config.min_cell, is_masked, config.min_pooled_cell,
+                  shows_tree_cells=bool(config.trees["allow_small_tree_cells"]))
 
 
 def consent_of(config: SiteConfig, use: Use, protection: str, sites: int) -> Consent:
