@@ -3,24 +3,28 @@
 
 import functools
 import hashlib
+import itertools
 
 import numpy as np
 import pytest
 
 from anabranch._protocol.privacy import exact_sums, masks
-from anabranch._questions import site
+from anabranch._questions import site, statistics
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.seat import Seat
 from anabranch._questions.stored import analyses as stored
+from anabranch._questions.totals.prepared_query import query_of
 
 pd = pytest.importorskip("pandas")
 SIZES = {"clinic": 9, "county": 140, "regional": 700, "university": 2600}
 CATEGORIES = {"sex": ["F", "M"], "ward": ["medical", "surgical", "burns"]}
+_RUNS = itertools.count()  # no two runs have the same secrets
 
 
 def tables(seed, sizes=None):
@@ -100,23 +104,42 @@ def pooled(program, rows, limits=None, seed=0):
     return found[-1]
 
 
-def sums_of(sites, given, limits=None, analyze=None):
+def sums_of(sites, given, limits=None, analyze=None, memories=None):
     """Returns the outcome, on which the sites and a replay without data must agree, and the sums."""
     analysis = defined(given)
     by_site = limits if isinstance(limits, dict) else dict.fromkeys(sites, limits or Limits())
-    steps = [kinds.start(analysis, kinds.rows_of(sites[name], analysis), by_site[name], analyze, seat)
-             for name, seat in seats(sites).items()]
+    steps = [kinds.start(analysis, kinds.rows_of(sites[name], analysis, None, (memories or {}).get(name)),
+                         by_site[name], analyze, seat)
+             for name, seat in seats(sites, next(_RUNS)).items()]
     sums = run(steps)
     outcome = stored.replay(Analysis.read(analysis.run_input()), sums, list(sites), analyze)
     assert all(each.outcome == outcome for each in steps)
     return outcome, sums
 
 
-def fitted(sites, given, limits=None, analyze=None):
-    outcome, sums = sums_of(sites, given, limits, analyze)
+def fitted(sites, given, limits=None, analyze=None, memories=None):
+    outcome, sums = sums_of(sites, given, limits, analyze, memories)
     result = result_from(report(defined(given), outcome, list(sites)))
     result.sums = sums
     return result
+
+
+def statistics_of(sites, numeric=(), categories=None, limits=None, *, derive=None, where=None,
+                  differs_by_site=None, min_rows=1, memories=None):
+    """Returns the result, with its "sums". The sites and a replay without data must agree on it."""
+    query = query_of("train", numeric, categories, derive, where, differs_by_site)
+    by_site = limits if isinstance(limits, dict) else dict.fromkeys(sites, limits or Limits())
+    steps = [site.start(statistics.Statistics(sites[name], query, by_site[name], min_rows,
+                                              (memories or {}).get(name)).program, by_site[name], seat)
+             for name, seat in seats(sites, next(_RUNS)).items()]
+    result = statistics.replay(query, sums := run(steps), list(sites))
+    assert all(statistics.document_of(each.outcome, sites) == result for each in steps)
+    return result | {"sums": sums}
+
+
+def memories_of(sites, folder):
+    """What each site remembers of its answers. The tables must be files."""
+    return {name: AnsweredRows(table, "train", folder / f"{name}.json") for name, table in sites.items()}
 
 
 def checked(rows, given, limits):

@@ -127,6 +127,28 @@ def test_failing_categories_join_the_smallest_others(seed):
     assert len(pools) <= 1 and max(partners, default=0) <= min(alone, default=np.inf)
 
 
+def test_the_count_of_merged_categories_does_not_give_away_its_parts():
+    singles = np.column_stack([np.eye(5, dtype=int), [[9, 30]] * 5])
+    assert pooled(Limits.merged, singles) == [[0, 1, 2, 3, 4, 5], [6]]
+    assert pooled(Limits.merged, np.array([[1, 2, 9, 30], [0, 2, 9, 30], [0, 1, 9, 30]])) == [[0, 1, 2], [3]]
+
+
+def test_nobody_can_change_the_limits_that_a_site_has_stated():
+    steps = started(sparse(6, 4, 5), Limits(min_pooled=11))
+    steps[3].request.parts[1].values[0] -= 10
+    with pytest.raises(ShareableError, match="limits are missing from the run's first sum, or have changed"):
+        run(steps)
+
+
+def test_the_ratio_of_two_unmasked_messages_does_not_show_a_count():
+    steps = started(np.ones((4, 50), int), Limits(1, False))
+    run(steps, lambda request: "hidden differences" in request.about)
+    first, second = (each.request.parts[1].values.reshape(4, -1)[:, 0].tolist() for each in steps[:2])
+    ratios = [one * pow(other, -1, PRIME) % PRIME for one, other in zip(first, second, strict=True)]
+    # Without the two sites' common pad, the ratios of a cell would be evenly spaced.
+    assert len({(ratios[index] - ratios[index - 1]) % PRIME for index in range(4)}) == 4
+
+
 def test_categories_that_fail_together_have_no_part():
     assert pooled(Limits.merged, np.array([[30, 9], [0, 20], [0, 0]])) == []
 

@@ -8,13 +8,14 @@ import contextlib
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
+from anabranch._questions import statistics
 from anabranch._questions.analyses.reports import with_current_notes
+from anabranch._questions.stored import limit_notes
 from anabranch._questions.stored.statistics import INTERPOLATED, layout_of, summarize
-from anabranch._questions.totals import limit_notes
 from anabranch._questions.totals.digits import CONTRIBUTORS, FEWEST_MASKED, Totals
 from anabranch._questions.totals.prepared_query import read_query
-from anabranch._questions.totals.quantiles import PERCENTILES
-from anabranch._questions.totals.query import Query
+from anabranch._questions.totals.query import LAYOUT, Query
+from anabranch._questions.totals.summary import PERCENTILES
 from anabranch._researcher import analyses, evaluations
 from anabranch._researcher.run import Run, explanation, is_complete
 from anabranch._researcher.scores import metrics_of
@@ -53,7 +54,10 @@ def _of_statistics(run: Run) -> Document:
     reports = [report for report in run.reports() if report["outcome"] == "COMPLETED"]
     rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]} for report in reports]
     asked = documents.read(run._file("input.json"))
-    layout = layout_of(query := read_query(asked))
+    if (query := read_query(asked)).layout == LAYOUT:
+        return statistics.replay(query, analyses.stored_sums(run),
+                                 reports[-1]["cohort"]["clientIds"] if reports else [])
+    layout = layout_of(query)
     if not layout.is_complete(totals := totals_of(run, layout)):
         raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")
     cohorts = [report["cohort"]["clientIds"] for report in reports]

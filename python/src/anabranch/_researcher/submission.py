@@ -27,7 +27,7 @@ from anabranch._questions.analyses import own_analysis
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.totals import layout_sums, outcomes
+from anabranch._questions.totals import outcomes
 from anabranch._questions.totals.digits import MAX_SITES
 from anabranch._questions.totals.exchange import (
     can_stream,
@@ -36,7 +36,6 @@ from anabranch._questions.totals.exchange import (
     settings_of_question,
 )
 from anabranch._questions.totals.query import Query
-from anabranch._questions.totals.statistics import layout_of
 from anabranch._researcher.interruption import Interrupted, while_submitting
 from anabranch._researcher.manager import Manager
 from anabranch._researcher.remote import Remote
@@ -122,12 +121,9 @@ class Submission:
         return run.id
 
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
-        layout = layout_of(query)
-        members = self._members("statistics", settings_for(layout, settings))
-        streams = members.can_stream and can_stream(layout, settings)
-        with self._created("statistics", query.dataset, settings_for(layout, settings, streams),
-                           dataclasses.asdict(query)) as (run, where):
-            publish_totals(None if layout_sums.fits(layout) else layout, where, streams=streams)
+        members = self._members("statistics", own := settings_of_question(settings))
+        with self._created("statistics", query.dataset, own, dataclasses.asdict(query)) as (run, where):
+            publish_totals(None, where, streams=members.can_stream)
         return run.id
 
     def _members(self, task: str, settings: Mapping[str, str]) -> _Members:

@@ -3,20 +3,24 @@
 
 from __future__ import annotations
 
+import collections
 import contextlib
+import dataclasses
 import os
 import pathlib
+import warnings
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
-from anabranch._protocol.privacy._schemes import BETWEEN_SITES, KEY
-from anabranch._questions.totals.digits import FEWEST_MASKED, MAX_SITES
+from anabranch._questions.disclosure.answered_rows import FILE, AnsweredRows
+from anabranch._questions.disclosure.limits import FEWEST_SITES, NO_LIMITS, Limits
+from anabranch._questions.totals.digits import MAX_SITES
 from anabranch._site.policy import site_rules
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._tables.table_format import declared
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.simulate import named
 
 
@@ -26,6 +30,11 @@ class RehearsedSite(NamedTuple):
     name: str
     given: Any
     config: SiteConfig | None
+    limits: Limits
+
+    def memory(self, dataset: str) -> AnsweredRows | None:
+        """The site's real answers count, and the rehearsal adds none."""
+        return self.config and AnsweredRows(self.table(dataset), dataset, self.config.state / FILE, True)
 
     @property
     def min_rows(self) -> int:
@@ -43,37 +52,49 @@ class RehearsedSite(NamedTuple):
         return declared(self.config.tables) if self.config else contextlib.nullcontext()
 
 
-def protection_of(masked: bool) -> str:
-    return "masked" if masked else "plain"
+def _is_config(given: Any) -> bool:
+    return isinstance(given, (str, os.PathLike)) and pathlib.Path(given).suffix.lower() in (".yaml", ".yml")
 
 
-def protection_settings(masked: bool) -> dict[str, object]:
-    """Both schemes give the same sums, and masks between sites take one checkpoint less for each."""
-    return {"protection.kind": protection_of(masked), **({KEY: BETWEEN_SITES} if masked else {})}
-
-
-def sites_of(tables: Mapping[str, Any] | Iterable[Any], task: str, question: Document, masked: bool,
+def sites_of(tables: Mapping[str, Any] | Iterable[Any], task: str, question: Document, masked: bool | None,
              researcher: str | None, has_app: bool = False) -> dict[str, RehearsedSite]:
     """Raises RefusalError if a site.yaml does not permit the question."""
     if isinstance(tables, (str, os.PathLike)) or hasattr(tables, "iloc"):
         raise AnabranchError("tables is one table, but must be a list or a dict with one for each site")
-    sources, fewest = dict(named(tables)), FEWEST_MASKED if masked else 1
+    sources = dict(named(tables))
+    if masked is None:
+        masked = len(sources) >= FEWEST_SITES and any(map(_is_config, sources.values()))
+    fewest, protection = (FEWEST_SITES, "masked") if masked else (1, "plain")
     if not fewest <= len(sources) <= MAX_SITES:
         subject = "this analysis needs" if task == site_rules.ANALYSIS else "statistics need"
         raise AnabranchError(f"{subject} the tables of {fewest} to {MAX_SITES} sites")
 
     def config_of(given: Any) -> SiteConfig | None:
-        if not isinstance(given, (str, os.PathLike)) or pathlib.Path(given).suffix.lower() not in (
-                ".yaml", ".yml"):
+        if not _is_config(given):
             return None
         config = SiteConfig.read(given)
-        if refusal := site_rules.objection(config, task, question, researcher, protection_of(masked),
+        if refusal := site_rules.objection(config, task, question, researcher, protection,
                                            has_app=has_app):
             raise refusal
         return config
 
-    return {name: RehearsedSite(name, sources[name], config)
-            for name, config in at_each(sources, config_of).items()}
+    def limits_of(name: str, config: SiteConfig | None) -> Limits:
+        if not config:
+            return dataclasses.replace(NO_LIMITS, is_masked=masked)
+        consent = site_rules.consent_of(config, site_rules.Use.of(task, question, has_app), protection,
+                                        len(sources))
+        if consent.is_missing:
+            waiting[consent.why].append(name)
+        return dataclasses.replace(site_rules.limits_of(config, masked),
+                                   shows_own=consent.is_given or consent.is_missing)
+
+    waiting = collections.defaultdict[str, list[str]](list)
+    sites = {name: RehearsedSite(name, sources[name], config, limits_of(name, config))
+             for name, config in at_each(sources, config_of).items()}
+    for why, names in waiting.items():
+        warnings.warn(f"the real run would wait until {', '.join(names)} approved it, because {why}",
+                      AnabranchWarning, stacklevel=3)
+    return sites
 
 
 def at_each[S, T](sites: Mapping[str, S], step: Callable[[S], T]) -> dict[str, T]:

@@ -4,29 +4,25 @@
 from __future__ import annotations
 
 import dataclasses
-import threading
 import warnings
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Iterable, Mapping
 from typing import Any
 
 from anabranch._base.optional import optional
-from anabranch._base.shareable import RefusalError
-from anabranch._questions.totals.digits import FEWEST_MASKED, Totals
-from anabranch._questions.totals.limit_notes import barely_masked
-from anabranch._questions.totals.prepared_query import preparation_of, query_of
+from anabranch._questions.site import QuestionSite
+from anabranch._questions.statistics import Statistics, document_of
+from anabranch._questions.totals.prepared_query import query_of
 from anabranch._questions.totals.query import Numeric
-from anabranch._questions.totals.statistics import SiteStatistics
-from anabranch._questions.totals.subsets import SubsetRule
-from anabranch._questions.totals.summary import as_frame, summarize
-from anabranch._simulation.rehearsal import RehearsedSite, at_each, protection_settings, sites_of
-from anabranch._simulation.totals import sum_over
+from anabranch._questions.totals.summary import as_frame
+from anabranch._simulation.rehearsal import RehearsedSite, sites_of
+from anabranch._simulation.totals import run_sites
 from anabranch._site.policy.permissions import STATISTICS
 from anabranch._tables.column_spec import Categories
-from anabranch.errors import AnabranchWarning
+from anabranch.errors import AnabranchError, AnabranchWarning
 
 
 def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Numeric = (),
-                        categories: Categories = None, *, masked: bool = False, dataset: str = "train",
+                        categories: Categories = None, *, masked: bool | None = None, dataset: str = "train",
                         researcher: str | None = None, derive: Mapping[str, Any] | None = None,
                         where: Mapping[str, Any] | None = None, differs_by_site: Iterable[str] | None = None
                         ) -> Any:
@@ -39,7 +35,8 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
             of a CSV or Parquet file, or the path of the site's site.yaml.
         numeric: The numeric columns to summarize, as in `Runs.submit_statistics`.
         categories: A dict with the values to count in each categorical column.
-        masked: Whether to use secure aggregation, which needs three sites.
+        masked: Whether to use secure aggregation, which needs three sites. By default, it is used if there
+            are that many and one is given as its site.yaml.
         dataset: The table's name under `data` in each site.yaml.
         researcher: Who would submit the run. By default, it may fit anybody's permission in a site.yaml.
         derive: Columns to compute from others; see docs/cohorts.md.
@@ -51,39 +48,17 @@ def simulate_statistics(tables: Mapping[str, Any] | Iterable[Any], numeric: Nume
         A pandas DataFrame with a row for each column, as from `Runs.statistics`.
     """
     optional("pandas", "tables")
-    query, reading = query_of(dataset, numeric, categories, derive, where, differs_by_site), threading.Lock()
+    query = query_of(dataset, numeric, categories, derive, where, differs_by_site)
     sites = sites_of(tables, STATISTICS, dataclasses.asdict(query), masked, researcher)
-    refusals: list[RefusalError] = []
 
-    def prepare(site: RehearsedSite) -> Callable[[list[Totals]], Totals]:
-        min_cell = (site.config.min_pooled_cell or site.config.min_cell) if site.config else None
+    def prepare(site: RehearsedSite) -> QuestionSite:
         with site.formats():
-            table = site.table(dataset)
-            try:
-                own = SiteStatistics(table, query, site.min_rows, min_cell or 1,
-                                     SubsetRule(table, preparation_of(query), (), min_cell))
-            except RefusalError as refusal:
-                if site.config:
-                    raise
-                own = SiteStatistics(table, query, site.min_rows, 1,
-                                     SubsetRule(table, preparation_of(query), (), 1))
-                refusals.append(refusal)
+            own = Statistics(site.table(dataset), query, site.limits, site.min_rows, site.memory(dataset))
+        return QuestionSite(own.program, site.limits, own.digest)
 
-        def answer(earlier: list[Totals]) -> Totals:
-            with reading, site.formats():  # a round can read the table again
-                return own(earlier)
-
-        return answer if any(each.config for each in sites.values()) else own
-
-    prepared = at_each(sites, prepare)
-    if refusals:
-        warnings.warn(f"sites with default settings would refuse these statistics: {refusals[0]}",
-                      AnabranchWarning, stacklevel=2)
-    totals = sum_over(prepared, query, protection_settings(masked))
-    result = summarize(query, totals, [sorted(sites)] * len(totals)) | {"sites": list(sites)}
-    if masked and (columns := barely_masked(result)):
-        result["notes"].append(f"fewer than {FEWEST_MASKED} sites sent {', '.join(columns)}, so secure "
-                               "aggregation would not hide their values")
+    result = document_of(run_sites(sites, prepare), list(sites))
+    if "error" in result:
+        raise AnabranchError(result["error"])
     for note in result["notes"]:
         warnings.warn(note, AnabranchWarning, stacklevel=2)
     return as_frame(result)

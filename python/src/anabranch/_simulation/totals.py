@@ -8,19 +8,19 @@ import pathlib
 import tempfile
 import threading
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any
 
 from anabranch._base._durable import without_syncing
+from anabranch._base.documents import Document
+from anabranch._base.primes import prime
 from anabranch._base.shareable import RefusalError
 from anabranch._protocol.invitation import Invitation
+from anabranch._protocol.privacy import exact_sums
 from anabranch._protocol.privacy._schemes import BETWEEN_SITES, KEY
-from anabranch._protocol.privacy.floor import PrivacyFloor
 from anabranch._protocol.transport.console import Console
-from anabranch._questions.totals import layout_sums
-from anabranch._questions.totals.digits import Layout, Totals
-from anabranch._questions.totals.exchange import can_stream, contribute, publish_totals, settings_for
-from anabranch._questions.totals.query import Query
-from anabranch._questions.totals.statistics import layout_of
+from anabranch._questions.site import QuestionSite
+from anabranch._questions.totals.exchange import publish_totals, settings_of_question
+from anabranch._questions.totals.program import Replay
+from anabranch._simulation.rehearsal import RehearsedSite, at_each
 from anabranch._simulation.server.jvm import Jvm
 from anabranch.errors import AnabranchError
 from anabranch.simulate import NAME
@@ -42,43 +42,38 @@ class _Listener(Console):
     now = say
 
 
-def sum_over(sites: Mapping[str, Any], query: Query, settings: Mapping[str, object]) -> list[Totals]:
-    """sites: the function that computes each one's values"""
-    layout = layout_of(query)
-
-    def take_part(where: Invitation, folder: pathlib.Path, floor: PrivacyFloor, console: Console
-                  ) -> list[Totals]:
-        return contribute(where, folder, layout, sites[str(where.client)], floor, console)
-
-    streams = can_stream(layout, settings) and not has_openers(settings)
-    return run_sites(list(sites), settings_for(layout, settings, streams), take_part, streams,
-                     None if layout_sums.fits(layout) else layout)
+def in_process(sites: Sequence[Replay]) -> None:
+    """Adds the sites' requests without a job, until their programs end."""
+    while sites[0].request:
+        words = zip(*(exact_sums.residues(each.request.parts) for each in sites if each.request), strict=True)
+        runs = [sum(own) % prime(exact_sums.WORD_BITS, run) for run, own in enumerate(words, 1)]
+        for each in sites:
+            each.take(runs)
 
 
-def has_openers(settings: Mapping[str, object]) -> bool:
-    """Those are a simulation's default for masks."""
-    return settings.get("protection.kind") == "masked" and settings.get(KEY) != BETWEEN_SITES
-
-
-def run_sites[T](names: Sequence[str], settings: Mapping[str, object],
-                 site: Callable[[Invitation, pathlib.Path, PrivacyFloor, Console], T],
-                 streams: bool, in_digits: Layout | None = None) -> T:
-    """Starts a job for totals and a thread for each site, and returns what one of them has returned."""
-    ended = threading.Event()
-    config = {"round.deadline": "30d", **settings, "federation": NAME, "cohort.size": len(names)}
-    outcomes: dict[str, concurrent.futures.Future[T]] = {name: concurrent.futures.Future() for name in names}
+def run_sites(rehearsed: Mapping[str, RehearsedSite], prepare: Callable[[RehearsedSite], QuestionSite]
+              ) -> Document:
+    """Starts a job for sums and a thread for each site, and returns their outcome."""
+    names, sites, ended = list(rehearsed), at_each(rehearsed, prepare), threading.Event()
+    is_masked = rehearsed[names[0]].limits.is_masked
+    # Both schemes give the same sums, and masks between sites take one checkpoint less for each.
+    protection = ({"protection.kind": "masked", KEY: BETWEEN_SITES} if is_masked
+                  else {"protection.kind": "plain"})
+    config = {"round.deadline": "30d", **settings_of_question(protection), "federation": NAME,
+              "cohort.size": len(names)}
+    outcomes = {name: concurrent.futures.Future[Document]() for name in names}
 
     def take_part(name: str) -> None:
         try:
             with without_syncing(), tempfile.TemporaryDirectory(dir=jvm.folder) as folder:
-                found = site(Invitation(jvm.federation, [jvm.brokers], name), pathlib.Path(folder), jvm.floor,
-                             _Listener(ended))
+                found = sites[name].take_part(Invitation(jvm.federation, [jvm.brokers], name),
+                                              pathlib.Path(folder), jvm.floor, _Listener(ended))
             outcomes[name].set_result(found)
         except Exception as problem:
             outcomes[name].set_exception(problem)
 
     with Jvm(config, sites=len(names), reuse=True) as jvm:
-        publish_totals(in_digits, Invitation(jvm.federation, [jvm.brokers]), streams=streams)
+        publish_totals(None, Invitation(jvm.federation, [jvm.brokers]), streams=True)
         jvm.submit()
         try:
             for name in names:
@@ -89,12 +84,11 @@ def run_sites[T](names: Sequence[str], settings: Mapping[str, object],
                 if any(isinstance(each.exception(), RefusalError) for each in done) and not (
                         concurrent.futures.wait(waiting, REFUSAL_SECONDS).not_done):
                     break
-                for each in done:
-                    each.result()
+                at_each({name: each for name, each in outcomes.items() if each in done},
+                        concurrent.futures.Future.result)
                 if not waiting:
                     break
                 jvm.require_health()
         finally:
             ended.set()
-    first, *_ = [each.result() for each in outcomes.values()]
-    return first
+    return at_each(outcomes, concurrent.futures.Future.result)[names[0]]

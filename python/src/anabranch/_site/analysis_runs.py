@@ -1,12 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-"""How a standing site takes part in an analysis, or in the evaluation of a fitted model."""
+"""How a standing site takes part in statistics, an analysis, or in the evaluation of a fitted model."""
 
 from __future__ import annotations
 
 import pathlib
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from anabranch._base import documents
@@ -21,13 +21,15 @@ from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
 from anabranch._questions.analyses.scoring import ModelScorer
 from anabranch._questions.analyses.site import analysis_site
+from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.site import QuestionSite
+from anabranch._questions.statistics import Statistics
 from anabranch._questions.totals.console import TotalsConsole
-from anabranch._questions.totals.subsets import SubsetRule
+from anabranch._questions.totals.prepared_query import preparation_of, read_query
 from anabranch._site import provenance
 from anabranch._site.past_runs import NO_RESULT
 from anabranch._site.worker_config import WorkerConfig
-from anabranch._tables.preparation import Preparation
 
 if TYPE_CHECKING:
     from anabranch._base.memory.process import Meter
@@ -42,15 +44,32 @@ def meter_of(limit: int) -> Meter:
     return Meter(limit, False)
 
 
-def subset_rule(config: WorkerConfig, table: pathlib.Path, dataset: str, preparation: Preparation,
-                required: Sequence[str]) -> SubsetRule:
-    return SubsetRule(table, preparation, required, config.min_pooled_cell or config.min_cell, dataset,
-                      pathlib.Path(config.subsets) if config.subsets else None)
+def limits_of(config: WorkerConfig, floor: PrivacyFloor) -> Limits:
+    return Limits(config.min_cell, floor.protection == "masked", config.min_pooled_cell,
+                  shows_own=config.shows_own, shows_tree_cells=config.shows_tree_cells)
 
 
-def _subsets(config: WorkerConfig, paths: Mapping[str, pathlib.Path], analysis: Analysis,
-             dataset: str) -> SubsetRule:
-    return subset_rule(config, paths[dataset], dataset, analysis.preparation, kinds.required_of(analysis))
+def memory_of(config: WorkerConfig, table: pathlib.Path, dataset: str) -> AnsweredRows:
+    return AnsweredRows(table, dataset, pathlib.Path(config.subsets) if config.subsets else None)
+
+
+def _shared_rows(rows: int, is_whole_table: bool, limits: Limits) -> int | None:
+    """The number for the provenance. That of a subset could differ from another by a few rows."""
+    return rows if is_whole_table and not limits.is_masked and rows >= limits.own else None
+
+
+def summarize(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
+              paths: Mapping[str, pathlib.Path], floor: PrivacyFloor) -> str:
+    query, read_at, limits = read_query(config.input or {}), time.time(), limits_of(config, floor)
+    table = paths[query.dataset]
+    own = Statistics(table, query, limits, floor.min_rows, memory_of(config, table, query.dataset), folder)
+    provenance.note_inputs(folder, [query.dataset], read_at,
+                           _shared_rows(own.rows, not preparation_of(query).criteria, limits))
+    outcome = QuestionSite(own.program, limits, own.digest).take_part(invitation, folder / "state", floor,
+                                                                      TotalsConsole())
+    if "error" in outcome:
+        (folder / NO_RESULT).touch()
+    return outcome.get("error") or "the statistics are complete"
 
 
 def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
@@ -66,15 +85,11 @@ def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
         if limit and meter and meter.highest() > limit:
             raise ShareableError("the app's analysis has exceeded this site's max_memory")
 
-    read_at, is_masked = time.time(), floor.protection == "masked"
-    rows = kinds.rows_of(paths[analysis.dataset], analysis, limit)
-    limits = Limits(config.min_cell, is_masked, config.min_pooled_cell,
-                    shows_tree_cells=config.shows_tree_cells)
-    site = analysis_site(analysis, rows, limits, floor.min_rows, generator, require_budget,
-                         _subsets(config, paths, analysis, analysis.dataset), limit)
-    # The size of a subset may leave only once the site has remembered that subset.
-    is_secret = is_masked or analysis.preparation.criteria or len(rows) < limits.own
-    provenance.note_inputs(folder, [analysis.dataset], read_at, None if is_secret else len(rows))
+    read_at, limits, table = time.time(), limits_of(config, floor), paths[analysis.dataset]
+    rows = kinds.rows_of(table, analysis, limit, memory_of(config, table, analysis.dataset))
+    site = analysis_site(analysis, rows, limits, floor.min_rows, generator, require_budget, limit)
+    provenance.note_inputs(folder, [analysis.dataset], read_at, _shared_rows(
+        len(rows), not (analysis.preparation.criteria or rows.dropped), limits))
     outcome = site.take_part(invitation, folder / "state", floor, TotalsConsole())
     document = report(analysis, outcome, site.cohort)
     documents.write(folder / "result.json", document)
@@ -89,12 +104,9 @@ def evaluate(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
              paths: Mapping[str, pathlib.Path], floor: PrivacyFloor) -> None:
     read_at, given = time.time(), config.input or {}
     dataset, model = given["dataset"], FittedModel.read(given)
-    subsets = _subsets(config, paths, model.analysis, dataset)
-    subsets.check()
     site = str(invitation.client)
     scorer = ModelScorer(site, folder / "state", model, model.rows(paths[dataset], config.max_memory, site),
                          floor, config.min_cell, config.needs_masks,
                          bool(model.analysis.preparation.criteria))
-    subsets.remember()
     provenance.note_inputs(folder, [dataset], read_at)
     scorer.take_part(invitation, TotalsConsole())

@@ -17,7 +17,7 @@ from anabranch._base.optional import MissingPackages
 from anabranch._base.os_errors import os_error_in, os_reason
 from anabranch._base.presence import exists
 from anabranch._protocol.transport.token_source import named_callback
-from anabranch._questions.totals import subsets
+from anabranch._questions.disclosure import answered_rows
 from anabranch._site import answered, consent, copies, restores, site_sets
 from anabranch._site.gate import (
     CONSENT,
@@ -284,7 +284,7 @@ class Supervisor:
             needs_masks=offer.protection == "masked" and config.protection != "plain",
             shows_own=disclosure.shows_own, tables=_formats(config, data.values()),
             shows_tree_cells=bool(config.trees["allow_small_tree_cells"]),
-            subsets=str(self._folder.path / subsets.FILE),
+            subsets=str(self._folder.path / answered_rows.FILE),
             token_callback=named_callback(), place=self.place,
             max_memory=config.max_memory, launch=config.launch, share_errors=config.share_errors)
 

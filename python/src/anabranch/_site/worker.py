@@ -32,11 +32,7 @@ from anabranch._protocol.privacy._shared_floor import SharedFloor
 from anabranch._protocol.transport import token_source
 from anabranch._protocol.wire.records import Fields
 from anabranch._protocol.wire.signing_key import read_signing_key
-from anabranch._questions.totals.console import TotalsConsole
 from anabranch._questions.totals.evaluation import evaluate
-from anabranch._questions.totals.exchange import contribute
-from anabranch._questions.totals.prepared_query import preparation_of, read_query
-from anabranch._questions.totals.statistics import SiteStatistics, layout_of
 from anabranch._site import (
     analysis_runs,
     copies,
@@ -133,14 +129,7 @@ def _take_part(folder: pathlib.Path, config: WorkerConfig, saves: bool) -> str:
     declare(config.tables)
     read_at = time.time()
     if config.task == "statistics":
-        query = read_query(config.input or {})
-        subsets = analysis_runs.subset_rule(config, paths[query.dataset], query.dataset,
-                                            preparation_of(query), ())
-        own = SiteStatistics(paths[query.dataset], query, floor.min_rows, config.min_cell or 1, subsets)
-        provenance.note_inputs(folder, [query.dataset], read_at,
-                               None if floor.protection == "masked" else own.shared_rows)
-        contribute(invitation, state, layout_of(query), own, floor, TotalsConsole())
-        return "the statistics are complete"
+        return analysis_runs.summarize(invitation, folder, config, paths, floor)
     sys.argv[1:] = []  # some libraries parse it
     if config.task == "analysis":
         generator = analyze_of(import_app(folder / "code"), config.extra) if is_app(config.code) else None

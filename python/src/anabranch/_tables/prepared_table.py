@@ -183,9 +183,13 @@ class PreparedTable(Table):
     def filled_rows(self) -> list[bool]:
         return self._base.filled_rows()
 
+    def selected(self) -> Array:
+        """A flag for each row of the whole table that has been read."""
+        return np.concatenate([np.zeros(0, np.uint8),
+                               *(np.unpackbits(bits, count=rows) for rows, bits in self._selected)])
+
     def locate(self, row: int) -> str:
-        kept = np.concatenate([np.unpackbits(bits, count=rows) for rows, bits in self._selected])
-        return self._base.locate(int(np.flatnonzero(kept)[row]))
+        return self._base.locate(int(np.flatnonzero(self.selected())[row]))
 
     def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
         preparation, names = self._preparation, [self._names[place] for place in places]

@@ -6,15 +6,14 @@ A curve assumes that the censored rows of a step outlast its events. The opposit
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import NamedTuple
 
 import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.totals.program import WIDE_BITS, FitError, Program, Request, add_reals, counts
-from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
+from anabranch._questions.totals.program import FitError, Program
 
 LEAST_ERROR = 0.01  # a curve may always be this far off, however small its standard error is
 LARGE_DELAY = 0.1  # of a median
@@ -56,16 +55,13 @@ class Counts(NamedTuple):
         return float(excess[excess > tolerated].max(initial=0))
 
 
-def require_fine(grid: Array, fit: Document, times: Array, events: Array, groups: Array, limits: Limits
+def require_fine(grid: Array, fit: Document, leaving_early: Callable[[int, Array], Program[Array]]
                  ) -> Program[None]:
-    """times, events, groups: of the site's own rows"""
+    """leaving_early: lowers each group's `Counts.early` in the last step, whose index it gets"""
     pooled = Counts.of(fit)
     if pooled.excess() and "grouping" not in fit and not any(fit["outlasting"]):
         last = int(np.flatnonzero(pooled.at_risk.any(axis=0))[-1])
-        own = np.searchsorted(grid, times) == last
-        stayed = yield from _followed_to_the_end(times[own], events[own] > 0, groups[own], len(fit["groups"]),
-                                                 limits)
-        pooled.early[:, last] = np.maximum(pooled.early[:, last] - stayed, 0)
+        pooled.early[:, last] = yield from leaving_early(last, pooled.early[:, last])
     # Grouping alone can make either of its two forms look coarse, but a coarse grid shows in both.
     if excess := min(pooled.excess(), Counts.of(fit, as_sent=True).excess()):
         raise FitError(f"the grid of times is too coarse, because rounding up can have raised a curve by "
@@ -85,25 +81,6 @@ def _delay(grid: Array, survival: Array, errors: Array) -> float:
     step = float(middle - grid[grid < middle].max(initial=0))
     error = (middle - low) / 2 if high is None else (high - low) / 4
     return step if step > max(LARGE_DELAY * middle, error) else 0
-
-
-def _followed_to_the_end(times: Array, is_event: Array, groups: Array, size: int, limits: Limits
-                         ) -> Program[Array]:
-    """Of the rows in the last step, counts by group those that are known to outlast all of its events.
-
-    Many studies follow all patients equally long. A site tells that time only if enough rows share it.
-    """
-    end, may_tell = times.max(initial=0), limits.own == 1
-    tied = np.count_nonzero(~is_event & (times == end))
-    tells = may_tell and tied >= max(limits.pooled, DEFAULT_MIN_CELL)
-    (sites, ends), = yield from add_reals("the end of the follow-up", [[tells, tells * end]], bits=WIDE_BITS)
-    if not sites:
-        return np.zeros(size)
-    low, high = ends / sites * (1 - 1e-12), ends / sites * (1 + 1e-12)  # the mean of equal times is rounded
-    stayed = np.bincount(groups[~is_event & (times >= low)].astype(np.intp), minlength=size)
-    (later,), stayed = yield Request("the rows that are followed to that end",
-                                     [counts([(times[is_event] > high).any()]), counts(stayed * may_tell)])
-    return np.asarray(stayed * (not later), float)
 
 
 def _is_last(at_risk: Array) -> Array:

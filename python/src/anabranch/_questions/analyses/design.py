@@ -21,9 +21,8 @@ from anabranch._questions.analyses.relations import View
 from anabranch._questions.analyses.rows import Rows, inputs_of
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.layout_sums import SITE_BITS
+from anabranch._questions.totals.moments import UNIT_BITS, VALUE_BITS, Moments
 from anabranch._questions.totals.program import FitError, Program, Request, counts
-from anabranch._questions.totals.statistics_rounds import VALUE_BITS
-from anabranch._questions.totals.table_scan import UNIT_BITS, Moments
 from anabranch._tables.derivations import spline_basis
 from anabranch._tables.preparation import SITE
 
@@ -96,7 +95,7 @@ def scales(columns: Iterator[tuple[str, Array]], rows: int) -> Program[list[Scal
     sums, squares = [], []
     for name, values in columns:
         require_moderate(name, values)
-        moments = Moments(np.zeros(0))
+        moments = Moments()
         for start in range(0, len(values), CHUNK_VALUES):
             moments.add(values[start:start + CHUNK_VALUES])
         sums.append(moments.sum)

@@ -18,7 +18,6 @@ from anabranch._questions.analyses import (
     glm,
     kaplan_meier,
     own_analysis,
-    roll_call,
     selection,
     table_one,
     unit_check,
@@ -35,6 +34,7 @@ from anabranch._questions.analyses.definition import (
 )
 from anabranch._questions.analyses.own_analysis import Analyze
 from anabranch._questions.analyses.rows import Memory, Rows, inputs_of, read_rows, require_room
+from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.seat import Seat
 from anabranch._questions.totals.program import Program, Replay
@@ -64,16 +64,14 @@ def limits_for(analysis: Analysis, limits: Limits) -> Limits:
     return dataclasses.replace(limits, is_masked=False, is_by_site=True) if analysis.is_by_site else limits
 
 
-def required_of(analysis: Analysis) -> list[str]:
-    """Trees need only the outcome, and Table 1 its group. Other analyses drop every incomplete row."""
-    if analysis.kind == TABLE_ONE:
-        return list(filter(None, [analysis["group"]]))
-    return analysis.responses if analysis.kind == BOOSTING else analysis.columns
-
-
-def rows_of(source: Any, analysis: Analysis, max_memory: int | None = None) -> Rows:
-    rows = read_rows(source, analysis, [*analysis.columns, *inputs_of(analysis)], required_of(analysis),
+def rows_of(source: Any, analysis: Analysis, max_memory: int | None = None, memory: AnsweredRows | None = None
+            ) -> Rows:
+    """memory: the site's earlier answers about this table"""
+    rows = read_rows(source, analysis, [*analysis.columns, *inputs_of(analysis)],
+                     selection.required_of(analysis),
                      memory_of(analysis), max_memory)
+    rows = dataclasses.replace(rows, memory=memory or rows.memory)
+    selection.cohort_of(analysis, rows).read_earlier()
     return unit_check.measured(source, analysis, rows)
 
 
@@ -89,7 +87,7 @@ def require_fit(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze
                            "rows, the minimum for this site to send anything about them (min_rows)",
                            "leave out this site, or the columns that it often lacks")
     selection.require_no_outliers(analysis, rows, limits)
-    if not analyze:  # an app's code runs only once
+    if analysis.kind not in (APP, TABLE_ONE):  # an app's code runs only once, and a table has no checks
         own = with_any_sites(analysis)
         next(_PROGRAMS[own.kind](own, rows.at_site(own, own.categories.get(SITE, [""])[0]), limits), None)
 
@@ -97,17 +95,13 @@ def require_fit(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze
 def program(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | None = None,
             max_memory: int | None = None) -> Program[Document]:
     """limits: as agreed"""
-    seat = limits.seat
-    empty = yield from roll_call.empty_sites(analysis, len(rows), limits)
-    analysis = analysis.at_sites([each for each in seat.sites if each not in empty])
-    if analysis.is_by_site:
+    analysis, rows, facts = yield from selection.selected(analysis, rows, limits)
+    if SITE in analysis.columns:
         require_room(memory_of(analysis), len(rows), max_memory)
-    rows = rows.at_site(analysis, seat.name or "")
     own = (own_analysis.program(analysis, rows, analyze) if analyze
            else _PROGRAMS[analysis.kind](analysis, rows, limits))
-    own = unit_check.with_check(own, analysis, rows, limits)
-    fit = yield from selection.with_flow(own, rows, limits) if analysis.preparation.criteria else own
-    return fit | {"empty": empty}
+    fit = yield from unit_check.with_check(own, analysis, rows, limits)
+    return fit | {"selection": facts} | ({} if analyze else {"dropped": [facts["dropped"], 0]})
 
 
 def start(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | None = None,

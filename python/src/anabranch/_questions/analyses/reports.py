@@ -11,7 +11,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.tabulation import Lines, lines_of
-from anabranch._questions.analyses import curves, roll_call, site_effects, table_one_report, versions
+from anabranch._questions.analyses import curves, site_effects, table_one_report, versions
 from anabranch._questions.analyses.bins import feature_names
 from anabranch._questions.analyses.boosting import METRICS
 from anabranch._questions.analyses.conditions import with_conditions
@@ -26,6 +26,7 @@ from anabranch._questions.analyses.definition import (
     Analysis,
 )
 from anabranch._questions.analyses.distributions import LEAST_P, chi2_tail, critical_value, two_sided
+from anabranch._questions.disclosure.cohort import having
 from anabranch._questions.totals import flow
 from anabranch._tables.preparation import SITE
 from anabranch.errors import AnabranchError
@@ -42,7 +43,8 @@ APPROXIMATE_TESTS = ("the tests of proportional hazards of this result are not s
 
 def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Document:
     """Its "table" is the whole result. If it has an "overview", that is printed instead."""
-    empty = outcome.get("empty") or outcome.get("result", {}).get("empty", [])
+    selection = outcome.get("result", {}).get("selection", {})
+    empty = selection.get("empty") or outcome.get("empty", [])
     analysis = analysis.at_sites(sorted(set(sites) - set(empty)))
     known: Document = {"analysis": analysis.fields(), "version": analysis.version,
                        "sites": sorted(set(sites) - set(empty)), "empty_sites": empty, "notes": []}
@@ -50,7 +52,9 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
         return known | {"error": outcome["error"]}
     fit, known["notes"] = outcome["result"], versions.notes(analysis)
     if empty:
-        known["notes"].append(roll_call.note(analysis, empty))
+        known["notes"].append(_without_rows(analysis, empty))
+    known["notes"] += [*selection.get("notes", ()), *fit.get("notes", ())]
+    known |= {key: selection[key] for key in ["flow"] if key in selection}
     if "flow" in fit and "nobs" in fit:
         known["flow"], more = _flow(analysis, fit)
         known["notes"] += more
@@ -71,12 +75,25 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
                               "twice the estimate. With baseline: stratified, no site groups its times")
     own = (_kaplan_meier(analysis, fit, grouped) if analysis.kind == KAPLAN_MEIER
            else _REPORTS[analysis.kind](analysis, fit))
-    if analysis.kind == TABLE_ONE:
+    if analysis.kind == TABLE_ONE and analysis.version < 6:
         own["notes"] += table_one_report.notes_on_masks(analysis, fit, len(known["sites"]))
     if analysis.kind in (GLM, COX):
         own = with_conditions(analysis, own | _by_site(analysis, fit, own, len(known["sites"])))
         own["term_tests"] = site_effects.wald_by_term(analysis, fit, own["df"])
     return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
+
+
+def _without_rows(analysis: Analysis, empty: Sequence[str]) -> str:
+    if analysis.kind == TABLE_ONE and analysis.version < 6:
+        each = " in each group" * (analysis["group"] not in (None, SITE))
+        return (f"{having(empty)} too few rows{each} for the privacy limits there, so the table rests on the "
+                "other sites. To change that, check that the columns are measured there, widen any groups or "
+                "criteria, or ask for lower limits")
+    if analysis.preparation.criteria:
+        return (f"{having(empty)} no complete row that meets the criteria, so the result rests on the other "
+                "sites. Check that the columns are measured there, with the same values and units")
+    return (f"{having(empty)} no complete row, so the result rests on the other sites. To change that, leave "
+            "out the columns that are not measured there")
 
 
 def _flow(analysis: Analysis, fit: Document) -> tuple[list[Document], list[str]]:

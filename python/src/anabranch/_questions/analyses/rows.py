@@ -6,7 +6,7 @@ from __future__ import annotations
 import contextlib
 import dataclasses
 import hashlib
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -14,6 +14,9 @@ import numpy as np
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import COX, GLM, Analysis
+from anabranch._questions.disclosure import row_sets
+from anabranch._questions.disclosure.answered_rows import AnsweredRows
+from anabranch._questions.disclosure.cohort import Chosen
 from anabranch._tables.cells import is_missing
 from anabranch._tables.columns import Reader, Scan, keeping_narrow, open_table
 from anabranch._tables.derivations import NUMBER
@@ -42,12 +45,17 @@ class Rows:
     """columns: floats, which for a categorical column are indices. A cluster column has integers
 
     excluded, listed: as in `PreparedTable`
+    sets: the table's rows that meet the criteria, and the complete ones among them, as in `row_sets`
+    chosen: for each column of Table 1, what the disclosure rule has left of it
     """
 
     columns: dict[str, Array]
     dropped: int = 0
     excluded: Sequence[int] = ()
     listed: Sequence[float] = ()
+    sets: tuple[int, int] | None = None
+    memory: AnsweredRows = dataclasses.field(default_factory=AnsweredRows)
+    chosen: Mapping[str, Chosen] = dataclasses.field(default_factory=dict)
 
     def __len__(self) -> int:
         return len(next(iter(self.columns.values())))
@@ -110,7 +118,7 @@ def read_rows(source: Any, analysis: Analysis, names: Sequence[str], required: C
     # An array for each chunk would take more memory than its values if few rows are selected.
     parts = {name: bytearray() for name in names}
     types = {name: np.int64 if name == cluster else np.float64 for name in names}
-    rows = dropped = 0
+    rows, dropped, flags = 0, 0, bytearray()
     require_room(memory, rows, max_memory)
     for chunk in scan.read(readers):
         is_complete = np.ones(len(chunk[0]), bool)
@@ -118,12 +126,15 @@ def read_rows(source: Any, analysis: Analysis, names: Sequence[str], required: C
             if name in required:
                 is_complete &= values != NO_ID if name == cluster else ~np.isnan(values)
         kept = int(is_complete.sum())
+        flags += is_complete.tobytes()
         rows, dropped = rows + kept, dropped + len(is_complete) - kept
         require_room(memory, rows, max_memory)
         for name, values in zip(names, chunk, strict=True):
             parts[name] += values[is_complete].astype(types[name], copy=False).tobytes()
-    flow = (table.excluded, table.listed) if isinstance(table, PreparedTable) else ()
-    return Rows({name: np.frombuffer(parts.pop(name), types[name]).copy() for name in names}, dropped, *flow)
+    flow = (table.excluded, table.listed) if isinstance(table, PreparedTable) else ((), ())
+    eligible = row_sets.selected_in(table, len(flags))
+    return Rows({name: np.frombuffer(parts.pop(name), types[name]).copy() for name in names}, dropped, *flow,
+                (eligible, row_sets.subset(eligible, np.frombuffer(flags, bool))))
 
 
 def read_new_rows(source: Any, analysis: Analysis, names: Sequence[str]) -> tuple[Rows, ScoredTable]:

@@ -1,19 +1,32 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What `where` and `derive` add to an analysis of any kind."""
+"""Applies the disclosure rule to the rows and groups of an analysis of any kind, before its own sums."""
 
 from __future__ import annotations
+
+import dataclasses
+import functools
+from collections.abc import Sequence
 
 import numpy as np
 
 from anabranch._base.documents import Document
-from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.definition import BOOSTING, TABLE_ONE, Analysis
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.totals import flow
+from anabranch._questions.disclosure import cohort, row_sets
+from anabranch._questions.disclosure.cohort import Cohort, Groups, Selection
+from anabranch._questions.disclosure.flow_chart import COMPLETE, Flow
+from anabranch._questions.disclosure.limits import Limits, listed
 from anabranch._questions.totals.outliers import Outliers, has_pole
-from anabranch._questions.totals.program import Program, Request, counts
-from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL, is_small
+from anabranch._questions.totals.program import Program
+from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import CHUNK_CELLS
+
+
+def required_of(analysis: Analysis) -> list[str]:
+    """Trees need only the outcome, and Table 1 its group. Other analyses drop every incomplete row."""
+    if analysis.kind == TABLE_ONE:
+        return list(filter(None, [analysis["group"]]))
+    return analysis.responses if analysis.kind == BOOSTING else analysis.columns
 
 
 def require_no_outliers(analysis: Analysis, rows: Rows, limits: Limits) -> None:
@@ -27,24 +40,73 @@ def require_no_outliers(analysis: Analysis, rows: Rows, limits: Limits) -> None:
             outliers.require_none(name, 0 if is_weight else None)
 
 
-def with_flow(program: Program[Document], rows: Rows, limits: Limits) -> Program[Document]:
-    """Counts the excluded rows once the program has checked the site's own."""
-    totals: list[int] | None = None
-    try:
-        request = next(program)
-        totals = yield from _flow(rows, limits)
-        while True:
-            request = program.send((yield request))
-    except StopIteration as end:
-        result: Document = end.value
-    return result | {"flow": (yield from _flow(rows, limits)) if totals is None else totals}
+def cohort_of(analysis: Analysis, rows: Rows) -> Cohort:
+    required = [name for name in required_of(analysis) if name != SITE]
+    complete = "" if not required else f"{required[0]} is known" if analysis.kind == TABLE_ONE else COMPLETE
+    eligible, kept = rows.sets or ((1 << len(rows) + rows.dropped) - 1, (1 << len(rows)) - 1)
+    return Cohort(analysis.preparation, analysis.columns, [_has_value(analysis, name) for name in required],
+                  Flow(rows.excluded, rows.listed, rows.dropped, complete), eligible, kept, rows.memory)
 
 
-def _flow(rows: Rows, limits: Limits) -> Program[list[int]]:
-    excluded, least = np.array(rows.excluded), limits.pooled if limits.checks_design else 1
-    sites, = yield Request("the criteria that exclude many rows",
-                           [counts(excluded >= max(least, DEFAULT_MIN_CELL))])
-    is_hidden = limits.own == 1 and least <= DEFAULT_MIN_CELL and sites[is_small(excluded, least)].all()
-    total, = yield Request("the rows that each criterion excludes",
-                           [counts(flow.shared(rows.excluded, rows.listed, least, bool(is_hidden)))])
-    return [int(each) for each in total]
+def _has_value(analysis: Analysis, name: str) -> str:
+    """A listed category can be a word such as NA, which otherwise stands for a missing value."""
+    if name in analysis.categories:
+        return row_sets.condition(analysis.preparation, name, {"in": sorted(analysis.categories[name])})
+    return row_sets.has_value(analysis.preparation, name)
+
+
+def selected(analysis: Analysis, rows: Rows, limits: Limits, is_fitted: bool = False
+             ) -> Program[tuple[Analysis, Rows, Document]]:
+    """Returns the analysis with its sites and merged groups, and the rows to use.
+
+    The document has the "empty" sites, and the facts of `flow_chart.counted`.
+    is_fitted: whether "@site" already has its categories and its column
+    """
+    own, seat = cohort_of(analysis, rows), limits.seat
+    empty = yield from cohort.empty_sites(own, limits)
+    if SITE in analysis.columns and not is_fitted:
+        analysis = analysis.at_sites([each for each in seat.sites if each not in empty])
+        rows = rows.at_site(analysis, seat.name or "")
+    names = analysis["columns"] if analysis.kind == TABLE_ONE else []
+    found = yield from cohort.select(own, limits, _groups(analysis, rows), [
+        cohort.Column(name, _has_value(analysis, name),
+                      functools.partial(lambda each: ~np.isnan(each), rows[name]))
+        for name in names])
+    facts, columns = found.facts | {"empty": empty}, _kept(rows, names, found)
+    if group := analysis.options.get("group"):
+        parts, values = found.rows.parts, analysis.categories[group]
+        labels = [" or ".join(values[each] for each in part) for part in parts]
+        places = {each: index for index, part in enumerate(parts) for each in part}
+        columns[group] = np.array([places[each] for each in range(len(values))],
+                                  float)[columns[group].astype(int)]
+        analysis = dataclasses.replace(analysis, categories=analysis.categories | {group: labels})
+        facts["groups"] = labels
+        facts["notes"] += [f"the groups {listed([values[each] for each in part])} are merged, because one of "
+                           f"them would show {limits.rule}" for part in parts if part[1:]]
+    chosen = dict(zip(names, found.columns, strict=True))
+    return analysis, dataclasses.replace(rows, columns=columns, dropped=0, chosen=chosen), facts
+
+
+def _groups(analysis: Analysis, rows: Rows) -> Groups | None:
+    if not (group := analysis.options.get("group")):
+        return None
+    values = analysis.categories[group]
+
+    def conditions(part: Sequence[int]) -> list[str]:
+        if group == SITE:
+            return [] if np.isin(rows[SITE][:1], part).any() else [row_sets.NEVER]
+        return [row_sets.condition(analysis.preparation, group,
+                                   {"in": sorted(values[each] for each in part)})]
+
+    return Groups(len(values), rows[group].astype(np.int32), conditions)
+
+
+def _kept(rows: Rows, names: Sequence[str], found: Selection) -> dict[str, np.ndarray]:
+    """A further value counts as missing, and so do all values of a suppressed column."""
+    columns = dict(rows.columns)
+    for name, own in zip(names, found.columns, strict=True):
+        if own.left_out or not own.parts:
+            columns[name] = columns[name].copy()
+            columns[name][own.left_out or slice(None)] = np.nan
+    further = found.rows.left_out
+    return {name: np.delete(values, further) for name, values in columns.items()} if further else columns

@@ -6,6 +6,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 import numpy as np
 
@@ -22,45 +23,49 @@ from anabranch._tables.preparation import SITE
 
 ALL = "all"
 FEWEST_EXPECTED, SPARSE_SHARE = 5, 0.2  # Cochran's rule for the chi-squared test
+NO_TESTS: Document = {"smd": None, "statistic": None, "pvalue": None}
 MEDIAN = "median [Q1, Q3]"
 
 
 def report(analysis: Analysis, fit: Document) -> Document:
-    groups = groups_of(analysis) if analysis["group"] else []
+    groups = fit.get("selection", {}).get("groups", groups_of(analysis)) if analysis["group"] else []
     titles = [*(f"{analysis['group']} = {each}" for each in groups), ALL]
     sizes = [*fit["sizes"][:len(groups)], fit["nobs"]]
     table: list[Document] = [{"variable": "rows", **dict(zip(titles, map(str, sizes), strict=True))}]
     values, sparse, exact, marks = {}, [], [], [_changes(fit, {}, False)]
-    for name, column in fit["columns"].items():
-        if "counts" in column:
-            counts = np.array(column["counts"])
-            tests, is_sparse = _of_counts(counts, analysis.version)
-            sparse += [name] * is_sparse
-            exact += [name] * (tests["statistic"] is None and tests["pvalue"] is not None)
-            by_group = [*counts.tolist()[:len(groups)], counts.sum(axis=0).tolist()]
-            numbers = [{"counts": own} for own in by_group]
-            lines = [(f"{name}, n (%)", [""] * len(titles)), *(
-                (f"{name}: {category}", [_share(own[index], sum(own)) for own in by_group])
-                for index, category in enumerate(analysis.categories[name]))]
-            known = list(map(sum, by_group))
+    for name, stored in fit["columns"].items():
+        column = _with_all(stored) if analysis.version < 6 else stored
+
+        def entries(key: str, column: Document = column) -> list[Any]:
+            return list(column.get(key, [None] * len(titles))[-len(titles):])
+
+        known, tests = entries("present"), NO_TESTS
+        is_whole = None not in known and not column.get("merged")  # or else a test would have other counts
+        if name in analysis.categories:
+            if is_whole and groups:
+                tests, is_sparse = _of_counts(np.array(column["counts"][:-1]), analysis.version)
+                sparse += [name] * is_sparse
+                exact += [name] * (tests["statistic"] is None and tests["pvalue"] is not None)
+            numbers, lines = _categorical(name, analysis.categories[name], column.get("merged", []),
+                                          entries("counts"), entries("together"), known)
         else:
-            tests = _of_moments([each for each in column["moments"][:-1] if each[0] > 1])
-            numbers = [dict(zip(("count", "mean", "std", "25%", "50%", "75%"), [*moments, *quartiles],
-                                strict=True))
-                       for moments, quartiles in zip(column["moments"], column["quartiles"], strict=True)
-                       ][-len(titles):]
+            if is_whole and groups and not any(count and mean is None
+                                               for count, mean, _ in column["moments"]):
+                tests = _of_moments([each for each in column["moments"][:-1] if each[0] > 1])
+            numbers = [dict(zip(("count", "mean", "std", "25%", "50%", "75%"),
+                                [*moments, *quartiles] if moments else [None] * 6, strict=True))
+                       for moments, quartiles in zip(entries("moments"), entries("quartiles"), strict=True)]
             lines = list(_numeric_lines(name, numbers))
-            known = [*column["present"][:len(groups)], sum(column["present"])]
-        missing = [size - count for size, count in zip(sizes, known, strict=True)]
+        missing = [None if count is None else size - count for size, count in zip(sizes, known, strict=True)]
         lines += [(f"{name}, missing", list(map(_share, missing, sizes, strict=True)))] * any(missing)
         shown = {"SMD": "" if tests["smd"] is None else f"{tests['smd']:.3f}", "p": p_text(tests["pvalue"])}
         table += [{"variable": label, **dict(zip(titles, cells, strict=True)),
                    **(shown if groups and not at else {})}
                   for at, (label, cells) in enumerate(lines)]
-        marks += [_changes(fit, column, label == f"{name}, {MEDIAN}") for label, _ in lines]
+        marks += [_changes(fit, stored, label == f"{name}, {MEDIAN}") for label, _ in lines]
         *own, overall = ({"missing": absent, **each} for absent, each in zip(missing, numbers, strict=True))
         values[name] = {**tests, "groups": dict(zip(groups, own, strict=True)), ALL: overall}
-        if changes := _changes(fit, column, "moments" in column):
+        if changes := _changes(fit, stored, "moments" in stored):
             values[name]["approximate"] = changes
     blank = dict.fromkeys(["variable", *titles, *["SMD", "p"] * bool(groups)], "")
     if any(marks):  # an exported table is read without the warnings
@@ -70,7 +75,31 @@ def report(analysis: Analysis, fit: Document) -> Document:
                                       * bool(groups))]
     facts += [["Fisher's exact test", listed(exact)]] if exact else []
     return {"title": "Table 1" + f" by {analysis['group']}" * bool(groups), "facts": facts, "values": values,
-            "table": [blank | row for row in table], "notes": list(_notes(fit, values, sparse))}
+            "table": [blank | row for row in table],
+            "notes": [*(_notes_on_limits(fit, values) if "left_out" in fit else ()), *_notes(values, sparse)]}
+
+
+def _with_all(column: Document) -> Document:
+    """Up to version 5, the counts had no entry for all rows."""
+    if "counts" not in column:
+        return column | {"present": [*column["present"], sum(column["present"])]}
+    counts = [*column["counts"], np.sum(column["counts"], axis=0).tolist()]
+    return column | {"counts": counts, "present": list(map(sum, counts))}
+
+
+def _categorical(name: str, categories: Sequence[str], merged: Sequence[int], counts: Sequence[Any],
+                 together: Sequence[Any], known: Sequence[int | None]
+                 ) -> tuple[list[Document], list[tuple[str, list[str]]]]:
+    """Returns the numbers of each group and of all rows, and the lines. Merged categories share a line."""
+    numbers: list[Document] = [{"counts": own or [None] * len(categories)} for own in counts]
+    lines, joined = [(f"{name}, n (%)", [""] * len(counts))], [categories[each] for each in merged]
+    for index, category in enumerate(categories):
+        if index not in merged[1:]:
+            cells = together if index in merged else [each["counts"][index] for each in numbers]
+            lines.append((f"{name}: {' or '.join(joined) if index in merged else category}",
+                          list(map(_share, cells, known, strict=True))))
+    return [own | ({"merged": {"categories": joined, "count": count}} if merged else {})
+            for own, count in zip(numbers, together, strict=True)], lines
 
 
 def notes_on_masks(analysis: Analysis, fit: Document, sites: int) -> list[str]:
@@ -83,7 +112,9 @@ def notes_on_masks(analysis: Analysis, fit: Document, sites: int) -> list[str]:
 
 
 def _changes(fit: Document, column: Document, has_quartiles: bool) -> str:
-    """Says how the sites' limits have changed one row of the table."""
+    """Says how the sites' limits have changed one row of a table up to version 5."""
+    if "left_out" not in fit:
+        return ""
     changes = {"rows left out": fit["left_out"], "values withheld": column.get("reduced") or _has_few(column),
                "values grouped": has_quartiles and column["grouped"]}
     return ", ".join(text for text, applies in changes.items() if applies)
@@ -94,24 +125,26 @@ def _has_few(column: Document) -> bool:
     return "moments" in column and any(0 < count < DEFAULT_MIN_CELL for count in column["present"])
 
 
-def _share(count: int, whole: int) -> str:
+def _share(count: int | None, whole: int | None) -> str:
+    if count is None:
+        return ""
     return f"{count} ({100 * count / whole:.1f})" if whole else "0"
 
 
 def _numeric_lines(name: str, numbers: Sequence[Document]) -> Iterator[tuple[str, list[str]]]:
     """All cells of a column have the same decimals, which show two or three digits of its spread."""
     overall = numbers[-1]
-    spread = min(filter(None, [overall["std"], overall["count"] and overall["75%"] - overall["25%"]]),
+    spread = min(filter(None, [overall["std"], (overall["75%"] or 0) - (overall["25%"] or 0)]),
                  default=abs(overall["mean"] or 0) or 1)
     digits = max(0, 1 - math.floor(math.log10(spread)), int(spread < 100))
 
     def text(*keys: str) -> Iterator[list[str]]:
         for own in numbers:
             values = [own[key] for key in keys]
-            yield [] if None in values else [_number(value, digits) for value in values]
+            yield [_number(value, digits) for value in values if value is not None]
 
-    yield f"{name}, mean (SD)", ["{} ({})".format(*own) if own else "" for own in text("mean", "std")]
-    yield f"{name}, {MEDIAN}", ["{} [{}, {}]".format(*own) if own else ""
+    yield f"{name}, mean (SD)", ["{} ({})".format(*own) if own[1:] else "" for own in text("mean", "std")]
+    yield f"{name}, {MEDIAN}", ["{} [{}, {}]".format(*own) if own[1:] else "".join(own)
                                 for own in text("50%", "25%", "75%")]
 
 
@@ -126,7 +159,7 @@ def _of_counts(counts: Array, version: int) -> tuple[Document, bool]:
     """Also returns whether the expected counts are too small for any of the tests."""
     counts = counts[counts.any(axis=1)][:, counts.any(axis=0)].astype(float)
     if min(counts.shape) < 2:
-        return {"smd": None, "statistic": None, "pvalue": None}, False
+        return NO_TESTS, False
     expected = np.outer(counts.sum(axis=1), counts.sum(axis=0)) / counts.sum()
     statistic = float((np.square(counts - expected) / expected).sum())
     shares = counts / counts.sum(axis=1, keepdims=True)
@@ -190,7 +223,8 @@ def _mean(distances: Sequence[float]) -> float | None:
     return math.fsum(distances) / len(distances) if distances and math.inf not in distances else None
 
 
-def _notes(fit: Document, values: Document, sparse: Sequence[str]) -> Iterator[str]:
+def _notes_on_limits(fit: Document, values: Document) -> Iterator[str]:
+    """Up to version 5, sites changed their own counts."""
     def having(key: str) -> str:
         return listed([name for name, column in fit["columns"].items() if column.get(key)])
 
@@ -210,6 +244,9 @@ def _notes(fit: Document, values: Document, sparse: Sequence[str]) -> Iterator[s
                "by fewer rows than its limit for each group")
     if names := listed([name for name, column in fit["columns"].items() if _has_few(column)]):
         yield f"a group has fewer than {DEFAULT_MIN_CELL} values of {names}, so the table leaves them out"
+
+
+def _notes(values: Document, sparse: Sequence[str]) -> Iterator[str]:
     if names := listed([name for name in sparse if values[name]["pvalue"] is not None]):
         yield f"an expected count of {names} is below {FEWEST_EXPECTED}, so its p-value is inexact"
     if names := listed([name for name in sparse if values[name]["pvalue"] is None]):

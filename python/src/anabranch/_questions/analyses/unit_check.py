@@ -21,15 +21,13 @@ from anabranch._questions.analyses.definition import (
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals import units
-from anabranch._questions.totals.layout_sums import SITE_BITS
-from anabranch._questions.totals.program import FitError, Program, Request, counts
+from anabranch._questions.totals.program import FitError, Program
 from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import CHUNK_CELLS
 
 PROFILES = "profiles"  # in a fit, the sum of the sites' profiles of each column
 LATEST = 50  # sums before the check. The disclosure rules on the rows of all sites take fewer
 CELLS = 10  # times min_cell: among so many values, a small count is lost in the rounding of a profile
-_BITS = units.BITS + SITE_BITS
 
 
 @dataclasses.dataclass(frozen=True)
@@ -81,13 +79,10 @@ def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limit
     comparison = _comparison(analysis, rows, limits)  # before an app can change the rows
 
     def compare() -> Program[None]:
-        totals, = yield Request("the rough size of each column's values",
-                                [counts(comparison.profiles(), _BITS)])
-        votes, = yield Request("whether the site's values are far from the others'",
-                               [counts(comparison.votes(totals.tolist()), _BITS)])
-        if found := units.differing(names, votes.tolist()):
+        found, totals = yield from comparison.check()
+        if found:
             raise FitError(units.explanation(found))
-        profiles.update(zip(names, totals.reshape(len(names), -1).tolist(), strict=True))
+        profiles.update(totals)
 
     check = compare()  # which runs only once
     try:

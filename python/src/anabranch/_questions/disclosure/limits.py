@@ -9,7 +9,7 @@ from collections.abc import Iterable, Sequence
 
 import numpy as np
 
-from anabranch._base.shareable import RefusalError
+from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.disclosure import merging
@@ -20,7 +20,6 @@ from anabranch._questions.totals.program import Program, Request, counts
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL, is_small
 
 FEWEST_SITES = 3  # with two, each could subtract its own rows
-MOST_ROWS = 1 << 29  # of all sites, in one cell
 ROWS_PER_COEFFICIENT = 3
 MAX_NAMES = 8  # in a refusal
 CHANGE_TERMS = "leave out a column that the cause names, or merge its rare values"
@@ -71,7 +70,10 @@ class Limits:
         key = np.array(seat.slots([public_key(seat)]), object)
         totals, keys = yield Request("the site's limits and its key for the pooled test",
                                      [counts(seat.slots(stated)), Part(key, 8 * KEY_BYTES)])
-        rows, vetoes, consents, exposed = totals.reshape(len(seat.sites), -1).T
+        rows, vetoes, consents, exposed = (by_site := totals.reshape(len(seat.sites), -1)).T
+        if rows.min() < 1 or seat.position is not None and by_site[seat.position].tolist() != stated:
+            raise ShareableError("a site's limits are missing from the run's first sum, or have changed "
+                                 "since then: submit the run again")
         return dataclasses.replace(self, agreed=Terms(
             int(rows.max()), 1 if consents.all() else FEWEST_SITES, bool(vetoes.any()), bool(exposed.any()),
             PooledTest(seat, keys.tolist())))
@@ -115,7 +117,8 @@ class Limits:
         if self.is_off or not rows.size:
             return np.ones(rows.shape, bool) if if_empty else ~(yield from self.is_below(rows, 1))
         least, fewest, sites = self.pooled, self.terms.sites, len(self.seat.sites)
-        own = np.minimum(rows.ravel(), least).astype(np.int64)
+        vetoed = is_small(rows.ravel(), self.own) & vetoes
+        own = np.where(vetoed, least, np.minimum(rows.ravel(), least)).astype(np.int64)
         if fewest == 1:
             counters, ranges = [own], [Range(0, int(if_empty), least)]
         else:
@@ -124,16 +127,17 @@ class Limits:
             counters = [own > 0, own + unit * (own > 0)]
             ranges = [Range(0, int(if_empty), fewest), *(Range(1, each * unit + each, each * unit + least)
                                                          for each in range(fewest, min(sites + 1, least)))]
-        vetoed = is_small(rows.ravel(), self.own) & vetoes
         failing = yield from self.terms.test.within(np.array(counters, np.int64), ranges, vetoed)
         return ~failing.reshape(rows.shape)
 
-    def is_few(self, rows: Array) -> Program[Array]:
+    def is_few(self, rows: Array, *, vetoes: bool = False) -> Program[Array]:
         """Whether each difference of two answers has some rows but too few, from however many sites."""
-        if self.pooled == 1 or not rows.size:
+        if self.is_off or not rows.size:
             return np.zeros(rows.shape, bool)
-        own = np.minimum(rows.reshape(1, -1), self.pooled)
-        return (yield from self.terms.test.within(own, [Range(0, 1, self.pooled)])).reshape(rows.shape)
+        found = yield from self.terms.test.within(
+            np.minimum(rows.reshape(1, -1), self.pooled), [Range(0, 1, self.pooled)],
+            is_small(rows.ravel(), self.own) & vetoes)
+        return found.reshape(rows.shape)
 
     def is_below(self, rows: Array, bound: Array | int, lowest: Array | int = 0) -> Program[Array]:
         """Whether each pooled count is below its bound. Nobody learns more. lowest: that it can be"""
@@ -150,10 +154,7 @@ class Limits:
         There is no part if all categories together fail.
         rows: by category, and then by anything in which a category must pass, such as the groups of a table
         """
-        def is_positive(values: Array) -> Program[Array]:
-            return ~(yield from self.is_below(values, 1, -MOST_ROWS))
-
-        return merging.with_smallest(rows, self.passes, is_positive)
+        return merging.with_smallest(rows, self.pooled, self.passes, self.is_below)
 
     def merged_in_order(self, rows: Array, parts: Parts) -> Program[Parts]:
         """The same for a few steps of which only neighbors can be merged. parts: to begin with"""
@@ -177,6 +178,22 @@ class Limits:
     def crowded_ranges(self, rows: Array) -> Program[Array]:
         """The start and end of the narrowest ranges of bins with enough rows, from however many sites."""
         return merging.smallest_ranges(rows, lambda own: _negated(self.is_below(own, self.pooled)))
+
+    def rough(self, rows: Array, most: int) -> Program[Array]:
+        """Estimates pooled counts to within 5% or a few rows, from comparisons alone. A small one gives 0."""
+        if self.is_off:
+            return (yield Request("numbers of rows", [counts(rows)]))[0].astype(float)
+        steps = [0, self.pooled]
+        while steps[-1] <= most:
+            steps.append(steps[-1] + max(self.pooled, steps[-1] // 10))
+        low, high = np.zeros((len(rows), 1), int), np.full((len(rows), 1), len(steps) - 1)
+        while (wide := (high - low > 1)[:, 0]).any():
+            cuts = low[wide] + np.maximum((high - low)[wide] * np.arange(5) // 4, np.arange(5) > 0)
+            is_below = yield from self.is_below(rows[wide, None].repeat(3, axis=1),
+                                                np.take(steps, cuts[:, 1:4]))
+            place = (~is_below).sum(axis=1, keepdims=True)
+            low[wide], high[wide] = (np.take_along_axis(cuts, place + each, 1) for each in (0, 1))
+        return np.asarray((np.take(steps, low) + np.take(steps, high) - 1) / 2 * (low > 0))[:, 0]
 
     @property
     def pooled_key(self) -> str:

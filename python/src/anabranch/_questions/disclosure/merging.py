@@ -9,10 +9,12 @@ from collections.abc import Callable, Sequence
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._questions.totals.program import Program
+from anabranch._questions.totals.program import Program, together
 
 Test = Callable[[Array], Program[Array]]
+Comparison = Callable[[Array, Array | int, int], Program[Array]]  # as `Limits.is_below`
 Parts = list[list[int]]
+MOST_ROWS = 1 << 29  # of all sites, in one cell
 RANGES_AT_ONCE = 4096
 COMPARED_AT_ONCE = 8
 
@@ -21,33 +23,45 @@ def totals(counts: Array, parts: Parts) -> Array:
     return np.array([counts[part].sum(axis=0) for part in parts], np.int64).reshape(-1, *counts.shape[1:])
 
 
-def with_smallest(counts: Array, passes: Test, is_positive: Test) -> Program[Parts]:
+def with_smallest(counts: Array, least: int, passes: Test, is_below: Comparison) -> Program[Parts]:
     """Pools the failing categories, and adds the smallest other one until the pool passes.
 
     counts: by category, and then by anything in which a category must pass, such as the groups of a table
     """
     counts = counts.reshape(len(counts), -1)
-    passing = (yield from passes(counts)).all(axis=1)
-    pool, others = np.flatnonzero(~passing).tolist(), np.flatnonzero(passing).tolist()
-    is_known_to_fail, partners = len(pool) == 1, None
-    while pool and (is_known_to_fail or not (yield from passes(totals(counts, [pool]))).all()):
+    failing = ~(yield from passes(counts))
+    pool, others = (np.flatnonzero(failing.any(axis=1) == own).tolist() for own in (True, False))
+    partners = None
+    while pool:
+        passing = is_tight = np.zeros(1, bool)
+        if pool[1:]:
+            # A total of 6 would show that a passing category has 5 rows, and a failing one a single row.
+            fewest = np.where(failing[pool], 1, least).sum(axis=0) + least - 2
+            passing, is_tight = yield from together([
+                passes(total := counts[pool].sum(axis=0)), is_below(total, fewest * failing.any(axis=0), 0)])
+        if passing.all() and not is_tight.any():
+            break
         if partners is None:  # an empty category would not help
-            partners = list(itertools.compress(others, (yield from is_positive(counts[others].sum(axis=1)))))
+            partners = list(itertools.compress(others,
+                                               ~(yield from is_below(counts[others].sum(axis=1), 1, 0))))
         if not partners:
-            return []
-        partner = yield from _smallest(counts.sum(axis=1), partners, is_positive)
+            if not passing.all():
+                return []
+            break
+        partner = yield from _smallest(counts.sum(axis=1), partners, is_below)
         partners.remove(partner)
         others.remove(partner)
-        pool, is_known_to_fail = sorted([*pool, partner]), False
+        pool = sorted([*pool, partner])
     return sorted([[each] for each in others] + [pool] * bool(pool))
 
 
-def _smallest(sizes: Array, candidates: Sequence[int], is_positive: Test) -> Program[int]:
+def _smallest(sizes: Array, candidates: Sequence[int], is_below: Comparison) -> Program[int]:
     while candidates[1:]:
         heats = list(itertools.batched(candidates, COMPARED_AT_ONCE, strict=False))
         pairs = [pair for heat in heats for pair in itertools.combinations(heat, 2)]
-        is_larger = yield from is_positive(np.array([sizes[one] - sizes[other] for one, other in pairs]))
-        beaten = {pair[0] if larger else pair[1] for pair, larger in zip(pairs, is_larger, strict=True)}
+        wins = yield from is_below(np.array([sizes[one] - sizes[other] for one, other in pairs]), 1,
+                                   -MOST_ROWS)
+        beaten = {other if is_won else one for (one, other), is_won in zip(pairs, wins, strict=True)}
         candidates = [each for each in candidates if each not in beaten]
     return candidates[0]
 

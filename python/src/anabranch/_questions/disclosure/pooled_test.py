@@ -89,7 +89,7 @@ class PooledTest:
                   for index, each in enumerate(ranges)]
 
         def pad(key: bytes, label: str) -> Array:
-            drawn = KeyStream(derive(key, label, number)).take(counters.size, "<i8")
+            drawn = KeyStream(derive(key, f"{label} {self.run}", number)).take(counters.size, "<i8")
             return np.asarray(drawn.reshape(counters.shape) & (1 << PAD_BITS) - 1)
 
         first = sum(pad(key, "first") for key in [self.seat.secret] * self._is_first + self._further)
@@ -105,6 +105,8 @@ class PooledTest:
             random = KeyStream(derive(self._common, f"factors {label}", number))
             turns = (np.arange(len(differences))[:, None] + _drawn(random, (cells,))) % len(differences)
             differences = np.take_along_axis(differences, turns, 0) * _drawn(random, turns.shape)
+            # Without masks, the ratio of the two sites' parts would cancel the factors.
+            differences += (self._is_first - self._is_second) * _drawn(random, turns.shape, 0)
         third = self._is_judge and _drawn(KeyStream(derive(self.seat.secret, f"third {label}", number)),
                                           differences.shape, 0)
         total, = yield Request("hidden differences from the limits", [residues(differences % PRIME + third)])

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from anabranch._base.documents import Document
 from anabranch._protocol.privacy.exact_sums import Runs, integers
-from anabranch._questions.analyses import kinds, own_analysis, selection, table_one, unit_check
+from anabranch._questions.analyses import kinds, own_analysis, unit_check
 from anabranch._questions.analyses.definition import (
     BOOSTING,
     COX,
@@ -25,7 +25,8 @@ from anabranch._questions.analyses.definition import (
 from anabranch._questions.analyses.own_analysis import Analyze
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
-from anabranch._questions.stored import boosting, curves, regressions
+from anabranch._questions.stored import boosting, curves, regressions, table_one
+from anabranch._questions.stored.steps import with_flow
 from anabranch._questions.totals.program import Program, Replay, counts
 
 _ROLL_CALL = {"empty": 2, "grouped": 3}  # what a site has put into its place of the first sum
@@ -56,4 +57,4 @@ def start(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | Non
         program = regressions.without_last_parts(program)
     if analysis.version > 4:
         program = unit_check.with_check(program, analysis, rows, limits)
-    return Replay(selection.with_flow(program, rows, limits) if analysis.preparation.criteria else program)
+    return Replay(with_flow(program, analysis.preparation) if analysis.preparation.criteria else program)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Layouts 1 to 3 of the totals of statistics."""
+"""Layouts 1 to 4 of the totals of statistics."""
 
 from __future__ import annotations
 
@@ -9,17 +9,18 @@ import itertools
 from collections.abc import Sequence
 
 from anabranch._base.documents import Document
-from anabranch._questions.totals import statistics_rounds, summary
+from anabranch._questions.stored import statistics_rounds, summary
 from anabranch._questions.totals.digits import Field, Layout, Totals
-from anabranch._questions.totals.quantiles import PERCENTILES
+from anabranch._questions.totals.prepared_query import compared
 from anabranch._questions.totals.query import Query
+from anabranch._questions.totals.summary import PERCENTILES
 
 _FIRST_PARTS = "categories", "count", "sum", "squares", "histogram"
 INTERPOLATED = "the quantiles are only interpolated in the histograms: submit it again"
 
 
 def layout_of(query: Query) -> Layout:
-    """Takes a query of any layout."""
+    """Takes a query of any of these layouts."""
     if query.layout > 1:
         return statistics_rounds.layout_of(_current(query))
     rounds = [{f"{column.name}: {part}": field for column in query.columns
@@ -29,7 +30,7 @@ def layout_of(query: Query) -> Layout:
 
 
 def summarize(query: Query, rounds: Sequence[Totals], cohorts: Sequence[Sequence[str]] = ()) -> Document:
-    """Takes a query of any layout."""
+    """Takes a query of any of these layouts."""
     if query.layout > 1:
         return summary.summarize(_current(query), rounds, cohorts)
     result = summary.counted(query, summary.merged(rounds))
@@ -47,7 +48,7 @@ def _current(query: Query) -> Query:
     if query.layout > 3:
         return query
     return dataclasses.replace(query,
-                               differs_by_site=(*query.differs_by_site, *statistics_rounds.compared(query)))
+                               differs_by_site=(*query.differs_by_site, *compared(query)))
 
 
 def _quantile(edges: list[float], histogram: list[int], percent: int) -> float | None:

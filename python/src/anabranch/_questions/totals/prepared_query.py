@@ -8,6 +8,7 @@ from collections.abc import Mapping, Sized
 from typing import Any
 
 from anabranch._base.documents import Document
+from anabranch._questions.totals import units
 from anabranch._questions.totals.query import MAX_COUNTS, Column, Numeric, Query
 from anabranch._tables.column_spec import Categories, category_names
 from anabranch._tables.preparation import NONE, SITE, Preparation
@@ -24,6 +25,12 @@ def preparation_of(query: Query) -> Preparation:
     if not isinstance(query, PreparedQuery):
         return NONE
     return _declaring(query, Preparation.of(query.derive, query.where))
+
+
+def compared(query: Query) -> list[str]:
+    """The table's columns whose units are checked."""
+    numeric = [each.name for each in query.columns if each.categories is None]
+    return units.checked(preparation_of(query), numeric, query.differs_by_site)
 
 
 def _declaring(query: Query, preparation: Preparation) -> Preparation:

@@ -20,9 +20,9 @@ from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import MAX_WORDS, Part, Runs, integers, words_of
-from anabranch._questions.totals.layout_sums import SITE_BITS
 from anabranch.errors import AnabranchError
 
+SITE_BITS = 8  # for the sum of 256 sites
 COUNT_BITS = 60
 DIGEST_BITS = 48
 STANDARDIZED_BITS = 88  # on each side of the binary point

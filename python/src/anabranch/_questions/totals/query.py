@@ -9,16 +9,22 @@ import math
 import numbers
 import unicodedata
 from collections.abc import Iterable, Mapping, Sequence
+from fractions import Fraction
 from typing import Any
 
+import numpy as np
+
+from anabranch._base.vectors import Array
 from anabranch._tables.column_spec import MAX_BINS, MAX_MAGNITUDE, Categories, category_names
 from anabranch._tables.keys import Keys, as_float, as_names
 from anabranch.errors import AnabranchError
 
 DEFAULT_BINS = 100
+DEVIATIONS = 4  # that automatic bins cover on each side of the mean, at least
 MAX_COUNTS = 30_000  # of all columns
 # Of the totals. 2 has added the rounds for quantiles and the flags, 3 derive and where, 4 the check of units.
-LAYOUT = 4
+# 5 is a program of sums.
+LAYOUT = 5
 
 Numeric = Iterable[str] | Mapping[str, Sequence[float] | None]
 
@@ -49,6 +55,19 @@ class Column:
     @property
     def is_automatic(self) -> bool:
         return self.categories is None and self.low is None
+
+    def edges(self, mean: float | None, variance: float | None) -> Array:
+        """Exact fractions make an edge such as 0.3 equal to the value that a file's 0.3 is read as."""
+        if self.is_automatic:
+            least = max(2 * DEVIATIONS * math.sqrt(variance or 0) / max(1, self.bins - 1),
+                        abs(mean or 0) * 1e-12)
+            power = Fraction(10) ** int(f"{least or 1:e}".partition("e")[2])
+            width = next(step * power for step in (1, 2, 5, 10) if step * power >= least)
+            low = (round(Fraction(mean or 0) / width) - self.bins // 2) * width
+        else:
+            low = Fraction(str(self.low))
+            width = (Fraction(str(self.high)) - low) / self.bins
+        return np.array([float(low + index * width) for index in range(self.bins + 1)])
 
 
 @dataclasses.dataclass(frozen=True)

@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 import numpy as np
 
 from anabranch._base.vectors import Array
+from anabranch._questions.totals.program import SITE_BITS, Program, Request, counts
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._tables.columns import open_table
 from anabranch._tables.derivations import NUMBER, Source
@@ -122,6 +123,17 @@ class Comparison:
     def _event_share(self, name: str, least: int) -> float:
         events, rows = self._events.get(name, (0, 0))
         return STEPS * math.log2((events if events >= least else least / 2) / rows) if rows else 0
+
+    def check(self) -> Program[tuple[list[str], dict[str, list[int]]]]:
+        """Returns the columns that have another unit at some site, and the sum of the profiles of each."""
+        if not (names := list(self._own)):
+            return [], {}
+        totals, = yield Request("the rough size of each column's values",
+                                [counts(self.profiles(), BITS + SITE_BITS)])
+        votes, = yield Request("whether the site's values are far from the others'",
+                               [counts(self.votes(totals.tolist()), BITS + SITE_BITS)])
+        return differing(names, votes.tolist()), dict(zip(names, totals.reshape(len(names), -1).tolist(),
+                                                          strict=True))
 
     def profiles(self) -> list[int]:
         return [int(number) for profile in self._shared.values() for number in profile]

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds quantiles from pooled counts of the values below some cuts.
+"""The quantiles of stored runs, from pooled counts of the values below some cuts.
 
 The first cuts are powers of two. Each later round divides only the intervals that hold the values from which
 the quantiles are interpolated. All parties derive the same cuts from the totals, in exact arithmetic.
@@ -10,14 +10,14 @@ from __future__ import annotations
 import bisect
 import itertools
 import math
-import struct
 from collections.abc import Sequence
 
 import numpy as np
 
 from anabranch._base.vectors import Array
+from anabranch._questions.disclosure.order_statistics import of_ordinal, ordinal, shortest
+from anabranch._questions.totals.summary import PERCENTILES
 
-PERCENTILES = 5, 25, 50, 75, 95
 _POWERS = [math.ldexp(1, each) for each in (-1074, *range(-1072, -16, 16), *range(-16, 65), 80, 96, 112)]
 FIRST_CUTS = np.array([*(-each for each in reversed(_POWERS)), 0.0, *_POWERS])
 # By round. Two wide rounds suffice for most columns; the others can separate any two whole numbers.
@@ -72,13 +72,13 @@ class QuantileSearch:
 
     def _divide(self, interval: Interval, parts: int) -> list[float]:
         by_integers = self._is_whole and max(map(abs, interval)) <= _EXACT_INTEGERS
-        low, high = (math.ceil(each) if by_integers else _ordinal(each) for each in interval)
+        low, high = (math.ceil(each) if by_integers else ordinal(each) for each in interval)
         steps = {low + (high - low) * part // parts for part in range(1, parts)} - {low}
-        return [interval[0], *map(float if by_integers else _of_ordinal, sorted(steps)), interval[1]]
+        return [interval[0], *map(float if by_integers else of_ordinal, sorted(steps)), interval[1]]
 
     def _is_narrow(self, interval: Interval, rounds: int) -> bool:
         low, high = interval
-        floats = _ordinal(high) - _ordinal(low)
+        floats = ordinal(high) - ordinal(low)
         if self._is_whole:
             return min(floats, math.ceil(high) - math.ceil(low)) <= 1
         return floats <= (self._floats if rounds >= _WIDE_ROUNDS else 1)
@@ -90,18 +90,4 @@ class QuantileSearch:
         return float(np.quantile([self._value(*self._intervals[each]) for each in (lower, upper)], weight))
 
     def _value(self, low: float, high: float) -> float:
-        """Measurements are usually rounded, so the shortest number in an interval is the likeliest."""
-        if self._is_whole:
-            return float(math.ceil(low))
-        rounded = (float(f"{(low + high) / 2:.{digits}g}") for digits in range(1, 17))
-        return next((each for each in rounded if low <= each < high), low)
-
-
-def _ordinal(value: float) -> int:
-    """Numbers all floats in ascending order, so that equal steps are about equal ratios."""
-    bits: int = struct.unpack("<q", struct.pack("<d", abs(value)))[0]
-    return -bits if value < 0 else bits
-
-
-def _of_ordinal(ordinal: int) -> float:
-    return math.copysign(struct.unpack("<d", struct.pack("<q", abs(ordinal)))[0], ordinal)
+        return float(math.ceil(low)) if self._is_whole else shortest(low, high)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What each round of a statistics run asks for, given the totals of the rounds before it.
+"""What each round of statistics with layout 2 to 4 has asked for, given the totals of the rounds before it.
 
 The first round has counts, moments and the histograms whose range is given. The second has the other
 histograms, with bins around the pooled mean. All rounds count the values below the cuts of a quantile search.
@@ -8,29 +8,19 @@ The first two also have the two sums of the check of units.
 
 from __future__ import annotations
 
-import math
 from collections.abc import Sequence
-from fractions import Fraction
 
 import numpy as np
 
 from anabranch._base.vectors import Array
+from anabranch._questions.stored.quantiles import CUTS, FIRST_CUTS, QuantileSearch
 from anabranch._questions.totals import flow, units
 from anabranch._questions.totals.digits import COUNT_BITS, FLAG, Field, Layout, Totals
-from anabranch._questions.totals.prepared_query import preparation_of
-from anabranch._questions.totals.quantiles import CUTS, FIRST_CUTS, QuantileSearch
+from anabranch._questions.totals.moments import VALUE_BITS, mean_and_variance
+from anabranch._questions.totals.prepared_query import compared, preparation_of
 from anabranch._questions.totals.query import Column, Query
-from anabranch._questions.totals.table_scan import UNIT_BITS, mean_and_variance
 
-VALUE_BITS = UNIT_BITS + 100  # 2^100 exceeds MAX_MAGNITUDE
-DEVIATIONS = 4  # that automatic bins cover on each side of the mean, at least
 PROFILES, VOTES = "profiles", "far from the others"
-
-
-def compared(query: Query) -> list[str]:
-    """The table's columns whose units are checked."""
-    numeric = [each.name for each in query.columns if each.categories is None]
-    return units.checked(preparation_of(query), numeric, query.differs_by_site)
 
 
 def layout_of(query: Query) -> Layout:
@@ -112,15 +102,4 @@ def moments(totals: Totals, name: str) -> tuple[int, float | None, float | None]
 
 
 def edges_of(column: Column, first: Totals) -> Array:
-    """Exact fractions make an edge such as 0.3 equal to the value that a file's 0.3 is read as."""
-    if column.is_automatic:
-        _, mean, variance = moments(first, column.name)
-        least = max(2 * DEVIATIONS * math.sqrt(variance or 0) / max(1, column.bins - 1),
-                    abs(mean or 0) * 1e-12)
-        power = Fraction(10) ** int(f"{least or 1:e}".partition("e")[2])
-        width = next(step * power for step in (1, 2, 5, 10) if step * power >= least)
-        low = (round(Fraction(mean or 0) / width) - column.bins // 2) * width
-    else:
-        low = Fraction(str(column.low))
-        width = (Fraction(str(column.high)) - low) / column.bins
-    return np.array([float(low + index * width) for index in range(column.bins + 1)])
+    return column.edges(*(moments(first, column.name)[1:] if column.is_automatic else (None, None)))

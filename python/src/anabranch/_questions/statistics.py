@@ -1,0 +1,196 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Statistics as a program of sums: counts, moments, quantiles and histograms of a table's columns."""
+
+from __future__ import annotations
+
+import functools
+import hashlib
+import math
+import pathlib
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+import numpy as np
+
+from anabranch._base.documents import Document
+from anabranch._base.vectors import Array
+from anabranch._protocol.privacy.exact_sums import Runs
+from anabranch._questions import site
+from anabranch._questions.disclosure import cohort, order_statistics, row_sets, summaries
+from anabranch._questions.disclosure.answered_rows import AnsweredRows
+from anabranch._questions.disclosure.flow_chart import Flow, further_text
+from anabranch._questions.disclosure.limits import Limits, listed
+from anabranch._questions.totals import units
+from anabranch._questions.totals.outliers import Outliers, has_pole
+from anabranch._questions.totals.prepared_query import compared, preparation_of
+from anabranch._questions.totals.program import FitError, Program
+from anabranch._questions.totals.query import Column, Query
+from anabranch._questions.totals.spool import Spool
+from anabranch._questions.totals.summary import PERCENTILES, without_other_units
+from anabranch._tables.category_column import ABSENT
+from anabranch._tables.columns import count_indices, read_columns
+from anabranch._tables.prepared_table import PreparedTable, prepared
+
+COLUMNS_AT_ONCE = 40
+
+
+class Statistics:
+    """Reads the table once here, so that a wrong one fails before other sites wait for this one.
+
+    source: the table, or None for a party without rows
+    min_rows: with fewer rows, the site adds none. With fewer values of a column, it vetoes that
+    folder: for the columns of a large table
+    """
+
+    def __init__(self, source: Any, query: Query, limits: Limits, min_rows: int = 1,
+                 memory: AnsweredRows | None = None, folder: pathlib.Path | None = None) -> None:
+        self._query, self._min_rows, self._spool = query, min_rows, Spool(folder)
+        self._preparation = preparation = preparation_of(query)
+        self._magnitudes = {name: units.Magnitudes() for name in compared(query)}
+        self.rows, self.digest = 0, ""
+        eligible, flow = 0, Flow.of_nothing(preparation)
+        if source is not None:
+            table = prepared(source, preparation, [each.name for each in query.columns])
+            self._read(table if preparation else source, limits)
+            if self.rows >= min_rows or not self.rows:
+                eligible = row_sets.selected_in(table, self.rows)
+                flow = Flow(table.excluded, table.listed) if isinstance(table, PreparedTable) else flow
+                self._magnitudes |= units.measure_inputs(source, preparation, self._magnitudes)
+            else:
+                self.rows, self._spool = 0, Spool()
+                self._magnitudes = {name: units.Magnitudes() for name in self._magnitudes}
+        self._cohort = cohort.Cohort(preparation, [each.name for each in query.columns], (), flow, eligible,
+                                     eligible, memory or AnsweredRows())
+        self._cohort.read_earlier()
+
+    def _read(self, source: Any, limits: Limits) -> None:
+        columns, content = self._query.columns, hashlib.sha256()
+        outliers = {each.name: Outliers(limits.pooled) for each in columns
+                    if limits.pooled > 1 and each.categories is None
+                    and has_pole(self._preparation, each.name)}
+        for chunk in read_columns(source, {each.name: each.categories for each in columns}):
+            self.rows += len(chunk[0])
+            for column, values in zip(columns, chunk, strict=True):
+                self._spool.append(column.name, values if column.categories is None
+                                   else values.astype(np.int16))
+                content.update(values.tobytes())
+                if column.name in self._magnitudes:
+                    self._magnitudes[column.name].add(values)
+                if column.name in outliers:
+                    outliers[column.name].add(values[~np.isnan(values)].astype(float))
+        for name, each in outliers.items():
+            each.require_none(name)
+        self.digest = content.hexdigest()
+
+    def program(self, limits: Limits) -> Program[Document]:
+        columns = self._query.columns
+        empty = yield from cohort.empty_sites(self._cohort, limits)
+        vetoed = yield from limits.terms.test.any_site(np.array([
+            0 < np.count_nonzero(self._present(each)) < self._min_rows for each in columns]))
+        asked = [each for each, is_vetoed in zip(columns, vetoed, strict=True) if not is_vetoed]
+        selection = yield from cohort.select(self._cohort, limits, None, [
+            cohort.Column(each.name, row_sets.has_value(self._preparation, each.name),
+                          functools.partial(self._present, each)) for each in asked])
+        chosen = {each.name: own for each, own in zip(asked, selection.columns, strict=True) if own.parts}
+        differing = yield from self._other_units(limits, chosen)
+        cuts = order_statistics.cuts_for(2 * len(PERCENTILES) * sum(each.categories is None
+                                                                    for each in asked))
+
+        def described(column: Column) -> Program[Document]:
+            if column.name not in chosen:
+                return {"count": None} | (_categories(column, [None] * (len(column.categories) + 1))
+                                          if column.categories else _numbers(summaries.Summary(0)))
+            values = functools.partial(self._values, column,
+                                       [*selection.rows.left_out, *chosen[column.name].left_out])
+            return (yield from _categorical(column, values, limits) if column.categories
+                    else _numeric(column, values, limits, cuts))
+
+        rows, found = selection.facts["rows"], (yield from summaries.in_batches(map(described, columns),
+                                                                                COLUMNS_AT_ONCE))
+        found = [{"column": column.name, "count": own["count"],
+                  "missing": None if own["count"] is None else rows - own["count"], **own}
+                 for column, own in zip(columns, found, strict=True)]
+        notes = [*_notes(found, chosen, limits), *selection.facts["notes"]]
+        if empty:
+            notes.append(f"{cohort.having(empty)} no row that meets the criteria, or fewer than "
+                         "privacy.min_rows, so the statistics rest on the other sites")
+        return {"rows": rows, "columns": found,
+                "sites": [each for each in limits.seat.sites if each not in empty],
+                "notes": without_other_units(self._preparation, differing, found) + notes,
+                **{key: selection.facts[key] for key in ["flow"] if key in selection.facts}}
+
+    def _other_units(self, limits: Limits, chosen: Iterable[str]) -> Program[list[str]]:
+        """A suppressed column has no part in the check, which would show the rough size of its values."""
+        needed = self._preparation.sources([*chosen, *self._preparation.selecting])
+        magnitudes = {name: self._magnitudes[name] for name in needed if name in self._magnitudes}
+        differing, _ = yield from units.Comparison(magnitudes, limits.pooled, limits.own).check()
+        if selecting := [name for name in differing if name in units.selecting(self._preparation)]:
+            raise FitError("there are no statistics, because where would select the wrong rows: "
+                           + units.explanation(selecting))
+        return differing
+
+    def _present(self, column: Column) -> Array:
+        return np.concatenate([np.zeros(0, bool), *(_is_present(column, each)
+                                                    for each in self._spool.chunks(column.name))])
+
+    def _values(self, column: Column, left_out: Sequence[int]) -> Iterator[Array]:
+        start = 0
+        for chunk in self._spool.chunks(column.name):
+            kept = _is_present(column, chunk)
+            kept[[each - start for each in left_out if 0 <= each - start < len(chunk)]] = False
+            start += len(chunk)
+            yield chunk[kept] if column.categories else np.sort(chunk[kept])
+
+
+def replay(query: Query, sums: Iterable[Runs], sites: Sequence[str]) -> Document:
+    return document_of(site.observer(Statistics(None, query, Limits()).program, sites).outcome_of(sums),
+                       sites)
+
+
+def document_of(outcome: Document, sites: Sequence[str]) -> Document:
+    found: Document = outcome.get("result") or outcome | {"sites": sorted(sites), "notes": []}
+    return found
+
+
+def _is_present(column: Column, values: Array) -> Array:
+    return np.asarray(values != ABSENT if column.categories else ~np.isnan(values))
+
+
+def _categorical(column: Column, values: summaries.Values, limits: Limits) -> Program[Document]:
+    names = list(column.categories or ())
+    own = sum((count_indices(each, names) for each in values()), np.zeros(len(names) + 1, np.int64))
+    (_, counts), merged, together = yield from summaries.categories(own[:, None], limits)
+    found = {"count": sum(filter(None, counts)) + sum(together[-1:]), **_categories(column, counts)}
+    return found | ({"merged": {"categories": [names[each] for each in merged if each < len(names)],
+                                "other": len(names) in merged, "count": together[-1]}} if merged else {})
+
+
+def _categories(column: Column, counts: Sequence[int | None]) -> Document:
+    return {"categories": dict(zip(column.categories or (), counts, strict=False)), "other": counts[-1]}
+
+
+def _numeric(column: Column, values: summaries.Values, limits: Limits, cuts: int) -> Program[Document]:
+    _, own = yield from summaries.summaries([values], PERCENTILES, limits, cuts)
+    found = {"count": own.count, **_numbers(own)}
+    if own.mean is None and own.count:
+        return found
+    return found | (yield from summaries.histogram(values, column.edges(own.mean, own.variance), limits))
+
+
+def _numbers(own: summaries.Summary) -> Document:
+    return {"mean": own.mean, "variance": own.variance, "std": own.variance and math.sqrt(own.variance),
+            **{f"{percent}%": value for percent, value
+               in zip(PERCENTILES, own.quantiles or [None] * len(PERCENTILES), strict=True)}}
+
+
+def _notes(columns: Sequence[Document], chosen: dict[str, cohort.Chosen], limits: Limits) -> Iterator[str]:
+    yield from (f"{each['other']:,} values of {each['column']!r} are in none of its categories"
+                for each in columns if each.get("other"))
+    if names := [name for name, own in chosen.items() if own.has_further]:
+        yield (f"{further_text(limits, 'values')}, and count as missing, because {listed(names)} would "
+               "otherwise show a few rows as a difference. The numbers are exact for the other values")
+    if names := [each["column"] for each in columns if each["count"] != 0 and each.get(
+            "mean", each["count"]) is None]:
+        yield f"the numbers of {listed(names)} are suppressed, because they would show {limits.rule}"
+    if names := [each["column"] for each in columns if "merged" in each]:
+        yield f"categories of {listed(names)} are merged, because a count would show {limits.rule}"
