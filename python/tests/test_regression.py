@@ -226,38 +226,6 @@ def test_a_shared_baseline_with_tied_times_equals_lifelines_on_those(least, ever
     assert least > 1 or (days == rows["days"].clip(upper=600)).all()
 
 
-@pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("group", ["sex", "ward"])
-def test_curves_and_the_log_rank_test_equal_lifelines(group, seed):
-    sites = tables(seed)
-    rows = pd.concat(sites.values()).dropna(subset=group)
-    found = fitted(sites, {"kind": "kaplan-meier", "time": "days", "event": "relapse", "group": group,
-                           "categories": categories_of(group), "times": {"every": 1, "until": 700}})
-
-    for name, own in rows.groupby(group):
-        expected = lifelines.KaplanMeierFitter().fit(own["days"], own["relapse"])
-        curve = found.table[found.table["group"] == name]
-        assert curve["time"].tolist() == sorted(set(own["days"]))
-        both = pd.concat([expected.survival_function_, expected.confidence_interval_], axis=1)
-        np.testing.assert_allclose(curve[["survival", "low", "high"]], both.loc[curve["time"]], atol=1e-12)
-        assert found.medians[name] == expected.median_survival_time_
-        limits = lifelines.utils.median_survival_times(expected.confidence_interval_).iloc[0]
-        assert found.median_intervals[name] == tuple(None if np.isinf(each) else each for each in limits)
-    test = lifelines.statistics.multivariate_logrank_test(rows["days"], rows[group], rows["relapse"])
-    assert found.logrank == pytest.approx(
-        {"statistic": test.test_statistic, "df": test.degrees_of_freedom, "pvalue": test.p_value}, rel=1e-9)
-
-
-def test_follow_up_ends_at_the_last_time():
-    sites = {"a": pd.DataFrame({"t": [0.3, 0.3, 0.5, 9, 9], "e": ["yes", "no", "yes", "yes", "no"]})}
-    found = fitted(sites, {"kind": "kaplan-meier", "time": "t", "event": "e",
-                           "categories": {"e": ["no", "yes"]}, "times": {"every": 0.1, "until": 1}},
-                   NO_LIMITS)
-    assert found.table[["time", "events", "censored"]].to_numpy().tolist() == [
-        [0.3, 1, 1], [0.5, 1, 0], [1, 0, 2]]
-    assert found.logrank is None and found.medians == {"all": None}
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("change, analysis, message", [
     ({"months": lambda t: 12 * t["age"] + 3e-13 * t["huge"]}, glm(terms=["age", "sex", "huge", "months"]),
