@@ -159,10 +159,7 @@ def test_few_rows_for_each_coefficient_are_refused_unless_the_sites_accept_them(
     ("analyses: {train: {boosting: [age, huge, died]}}", "analysis", TREES | {"max_depth": 5}, "exceeds 4"),
     ("analyses: {train: {boosting: [age, huge, died]}}\nprivacy: {max_tree_bins: 16}", "analysis", TREES,
      "max_bin exceeds 16"),
-    ("analyses: {train: {boosting: [age, huge, died]}}\nprivacy: {min_cell: 5}", "analysis", TREES,
-     "allow_small_tree_cells"),
-    ("analyses: {train: {boosting: [age, huge, died]}}\nprivacy: {min_cell: 5, allow_small_tree_cells: yes}",
-     "analysis", TREES, None),
+    ("analyses: {train: {boosting: [age, huge, died]}}\nprivacy: {min_cell: 5}", "analysis", TREES, None),
     ("analyses: {test: {glm: [age, ward, died]}}", "evaluation",
      {"analysis": GLM, "fit": {"params": []}, "dataset": "test"}, "analyses.test.evaluation")])
 def test_a_site_opts_in_by_dataset_kind_and_column(config, task, given, message, tmp_path):

@@ -10,6 +10,7 @@ from tiers import size
 
 from anabranch import AnabranchWarning
 from anabranch._questions.analyses.boosting import is_held_out
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 xgboost = pytest.importorskip("xgboost")
 NUMERIC, GRADES = ["age", "tiny", "huge", "exposure"], ["low", "middle", "high"]
@@ -56,7 +57,7 @@ def reference(rows, found, evaluated=None):
 @pytest.mark.parametrize("objective", OUTCOMES)
 def test_trees_equal_xgboost_and_load_there(objective, options, seed, tmp_path):
     sites = tables(seed)
-    rows, found = pd.concat(sites.values()), fitted(sites, boosting(objective, **options))
+    rows, found = pd.concat(sites.values()), fitted(sites, boosting(objective, **options), NO_LIMITS)
 
     expected = reference(rows, found)[0].predict(in_bins(rows, found, OUTCOMES[objective]))
     tolerance = 1e-5 * (rows["cost"].std() if objective == "reg:squarederror" else 1)
@@ -65,15 +66,30 @@ def test_trees_equal_xgboost_and_load_there(objective, options, seed, tmp_path):
     new = pd.concat(tables(seed + 100).values())
     loaded = xgboost.Booster(model_file=tmp_path / "model.json").predict(xgboost.DMatrix(features_of(new)))
     np.testing.assert_allclose(found.predict(new), loaded, rtol=0, atol=tolerance / 10)
-    own_sums = len(found.sums) - 2  # without those of the check of units
-    assert own_sums <= 12 * found.analysis["max_depth"] + 10 + (objective == "reg:squarederror")
+    before = fitted(sites, boosting(objective, **options | {"num_boost_round": 1}), NO_LIMITS)
+    assert len(found.sums) - len(before.sums) <= 11 * found.analysis["max_depth"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("objective, weight", [*zip(OUTCOMES, [1.25, 2.5, 5], strict=True)])
+def test_hidden_histograms_give_the_trees_of_xgboost(objective, weight):
+    """No fewer than five rows can have this weight, so XGBoost keeps the limit on rows too."""
+    sites = tables(3)
+    asked = boosting(objective, num_boost_round=4, min_child_weight=weight, gamma=0.8, reg_lambda=3,
+                     validation_fraction=0.2)
+    found, rows = fitted(sites, asked, Limits(shows_own=True)), pd.concat(sites.values())
+    held_out = np.concatenate([is_held_out(len(each), 0.2) for each in sites.values()])
+    booster, history = reference(rows[~held_out], found, rows[held_out])
+    expected = booster.predict(in_bins(rows[~held_out], found, OUTCOMES[objective]))
+    np.testing.assert_allclose(found.predict(rows[~held_out]), expected, 1e-5)
+    assert found.losses == pytest.approx(*history["test"].values(), rel=1e-5)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("objective", OUTCOMES)
 def test_early_stopping_ends_where_xgboost_does(objective):
     sites = tables(7)
-    found = fitted(sites, boosting(objective, num_boost_round=200, early_stopping_rounds=3))
+    found = fitted(sites, boosting(objective, num_boost_round=200, early_stopping_rounds=3), NO_LIMITS)
 
     rows = pd.concat(sites.values())
     held_out = np.concatenate([is_held_out(len(each), 0.2) for each in sites.values()])
@@ -87,7 +103,8 @@ def test_early_stopping_ends_where_xgboost_does(objective):
 def test_the_model_does_not_depend_on_the_sites():
     sites = tables(8)
     rows = pd.concat(sites.values()).sample(frac=1, random_state=0)
-    one, several = (fitted(each, boosting())._fit for each in ({"all": rows}, sites))
+    one, several = (fitted(each, boosting(num_boost_round=2), Limits(shows_own=True))._fit
+                    for each in ({"all": rows}, sites))
     del one["profiles"], several["profiles"]  # which are sums over sites, for the check of units
     assert one == several
 
@@ -97,7 +114,7 @@ def test_bins_are_pooled_quantiles_and_keep_codes_apart():
     rows = pd.DataFrame({"skewed": random.lognormal(0, 4, 9000) * random.choice([-1, 1], 9000),
                          "code": random.choice([-2, 0, 1, 2, 1000.5], 9000), "y": random.normal(size=9000),
                          "empty": np.nan})
-    found = fitted({"a": rows[:50], "b": rows[50:]}, {
+    found = fitted({"a": rows[:2000], "b": rows[2000:5000], "c": rows[5000:]}, {
         "kind": "boosting", "objective": "reg:squarederror", "outcome": "y", "max_bin": 16, "n_estimators": 1,
         "features": ["skewed", "code", "empty"]})
     skewed, code, _ = (np.bincount(np.searchsorted(edges, rows[name].astype(np.float32), "right"))
@@ -126,17 +143,18 @@ def test_a_column_that_is_mostly_one_value_keeps_its_resolution(doses, share, co
     is_toxic = is_given & (given > np.quantile(given, 0.6))
     rows["harm"] = (random.random(count) < np.where(is_toxic, 0.9, 0.05)) * 1
     options = {"objective": "binary:logistic", "max_depth": 2, "max_bin": 64}
-    found = fitted({"a": rows[:300], "b": rows[300:]}, {
-        "kind": "boosting", "outcome": "harm", "terms": ["dose"], "num_boost_round": 10, **options})
+    found, limited = (fitted({"a": rows[:300], "b": rows[300:]}, {
+        "kind": "boosting", "outcome": "harm", "terms": ["dose"], "num_boost_round": 10, **options}, limits)
+        for limits in (NO_LIMITS, Limits(shows_tree_cells=True)))
 
     edges, rare = found.bin_edges[0], rows[rows["dose"] != common]
     values = rare["dose"].astype(np.float32)
     bins = values.groupby(np.searchsorted(edges, values, "right")).agg(["size", "nunique"])
     assert len(edges) < 64 and (bins.query("nunique > 1")["size"] <= max(8, 2 * len(rare) / 60)).all()
     booster = xgboost.train(options | {"nthread": 1}, xgboost.DMatrix(rows[["dose"]], rows["harm"]), 10)
-    ours, theirs = (np.square(risk - rare["harm"]).mean()
-                    for risk in (found.predict(rare), booster.predict(xgboost.DMatrix(rare[["dose"]]))))
-    assert ours < theirs + 0.02
+    theirs, *ours = (np.square(risk - rare["harm"]).mean() for risk in (
+        booster.predict(xgboost.DMatrix(rare[["dose"]])), found.predict(rare), limited.predict(rare)))
+    assert max(ours) < theirs + 0.02
 
 
 def test_the_search_for_bins_follows_no_few_rows():
@@ -144,7 +162,7 @@ def test_the_search_for_bins_follows_no_few_rows():
     found = fitted({"a": pd.DataFrame({"x": values, "y": np.arange(len(values)) % 2})}, {
         "kind": "boosting", "objective": "binary:logistic", "outcome": "y", "terms": ["x"], "max_depth": 1,
         "num_boost_round": 1})
-    assert found.bin_edges[0].tolist() == [2, 700.25, 700.5]
+    assert found.bin_edges[0].tolist() == [700]
 
 
 def test_a_missing_value_that_training_has_never_seen_is_a_warning():

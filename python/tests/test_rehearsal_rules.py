@@ -55,8 +55,7 @@ def configs(folder, **rules):
     (OPT_IN + "privacy: {min_rows: 61}", GLM, {}, "fewer than 61 rows"),
     (OPT_IN + "privacy: {protection: masked}", CURVES, {"masked": False}, "requires protection.kind=masked"),
     (OPT_IN + "privacy: {noise: job}", GLM, {}, "requires noise"),
-    (OPT_IN + "privacy: {max_tree_depth: 3}", TREES, {}, "max_depth exceeds 3"),
-    (OPT_IN + "privacy: {min_cell: 5}", TREES, {}, "allow_small_tree_cells")])
+    (OPT_IN + "privacy: {max_tree_depth: 3}", TREES, {}, "max_depth exceeds 3")])
 def test_an_analysis_is_refused_as_the_site_would(rules, analysis, options, message, tmp_path):
     with pytest.raises(RefusalError, match=f"^clinic.*: .*{message}"):
         anabranch.simulate_analysis(configs(tmp_path, clinic=rules), analysis, **{"masked": True} | options)

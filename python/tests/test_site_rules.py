@@ -201,15 +201,16 @@ def test_the_advice_for_an_ended_permission_keeps_the_site_closed(read):
     assert "remove it" not in warning and "leave it in place" in warning
 
 
-@pytest.mark.parametrize("privacy, is_refused", [
-    ("{}", False), ("{min_cell: 1}", False), ("{min_cell: 10}", True), ("{min_pooled_cell: 2}", True),
-    ("{min_cell: 10, allow_small_tree_cells: true}", False)])
-def test_the_site_is_told_if_its_limit_on_cells_refuses_permitted_trees(read, privacy, is_refused):
+@pytest.mark.parametrize("privacy, consents", [
+    ("{}", False), ("{min_cell: 10}", False), ("{min_pooled_cell: 2}", False),
+    ("{min_cell: 10, allow_small_tree_cells: true}", True)])
+def test_no_limit_on_cells_refuses_permitted_trees(read, privacy, consents):
     config = read(permission(kinds="[glm, boosting]"), more=f"privacy: {privacy}")
     trees = Analysis.of({"kind": "boosting", "objective": "binary:logistic", "outcome": "died",
                          "terms": ["age"]})
-    assert bool(objection(config, "analysis", trees.run_input(), "alice", "plain")) == is_refused
-    assert ["does not apply to boosting" in each for each in conflicts(config)] == [True] * is_refused
+    assert not objection(config, "analysis", trees.run_input(), "alice", "plain")
+    assert not list(conflicts(config))
+    assert limits_of(config, True).shows_tree_cells == consents
 
 
 def test_an_empty_mapping_restricts_only_the_lists_of_what_may_leave(tmp_path):

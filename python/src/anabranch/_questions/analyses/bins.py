@@ -1,20 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Finds pooled quantile bins for the features of boosted trees, from counts alone."""
+"""Finds pooled quantile bins for the features of boosted trees, from counts that pass the rule."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+import itertools
+from collections.abc import Iterator
+from typing import NamedTuple
 
 import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.totals.program import Program, Request, counts
-from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import Program, Request, counts, together
 
 MISSING = 256  # the bin of a missing value
-KEY_BITS, STEP_BITS = 32, 4
+KEY_BITS = 32
+TINY = np.finfo(np.float32).tiny
 SIGN = np.uint32(1 << 31)
 
 
@@ -49,43 +52,80 @@ def _values(keys: Array) -> Array:
     return np.where(keys & SIGN, keys ^ SIGN, ~keys).view(np.float32)
 
 
-def find_edges(columns: Iterable[Array], max_bin: int, rows: int) -> Program[tuple[list[Array], list[int]]]:
-    """Returns the lowest value of each bin but the first, and how many values each feature has."""
-    settled, present = yield from find_intervals(columns, max_bin, rows,
-                                                 lambda sizes: max_bin * _bin_size(sizes, max_bin))
-    return [edges_of(each, max_bin, each[1] > _bin_size(each[1], max_bin)) for each in settled], present
+class Bins(NamedTuple):
+    """edges: the lowest value of each bin but the first
 
-
-def find_intervals(columns: Iterable[Array], max_bin: int, rows: int, capacity: Callable[[Array], float]
-                   ) -> Program[tuple[list[Array], list[int]]]:
-    """Each sum divides the crowded intervals of float32 values into 16, so eight sums reach single values.
-
-    rows: of all sites
-    capacity: how many rows the bins hold together, given the rows in each interval so far
+    has_missing: whether the rows without a value may go to either side of a split. Otherwise they go right
     """
-    own = list(map(_keys, columns))
-    crowded = [np.zeros(1, np.int64) for _ in own]
-    settled = [np.zeros((2, 0), np.int64) for _ in own]  # the start and the rows of each interval
-    present: list[int] = []
-    for shift in range(KEY_BITS - STEP_BITS, -1, -STEP_BITS):
-        starts = [np.add.outer(each, np.arange(1 << STEP_BITS) << shift).ravel() for each in crowded]
-        if not any(map(len, starts)):
-            break
-        totals = yield Request("counts by interval", [
-            counts(np.searchsorted(keys, (low + (1 << shift) - 1).astype(np.uint32), "right")
-                   - np.searchsorted(keys, low.astype(np.uint32)), rows.bit_length())
-            for keys, low in zip(own, starts, strict=True)], crowded)
-        present = present or [int(total.sum()) for total in totals]
-        for index, (low, total) in enumerate(zip(starts, totals, strict=True)):
-            is_crowded = 2 * max_bin * total > capacity(np.append(settled[index][1], total))
-            # Following a few rows would give their exact values away.
-            divides = is_crowded & (total >= DEFAULT_MIN_CELL) & (shift > 0)
-            crowded[index] = low[divides]
-            settled[index] = np.hstack([settled[index], np.stack([low, total])[:, ~divides & (total > 0)]])
-    return settled, present
+
+    edges: Array
+    has_missing: bool
 
 
-def _bin_size(rows: Array, max_bin: int) -> float:
+def find_bins(analysis: Analysis, rows: Rows, part: Array, pooled: int, limits: Limits
+              ) -> Program[list[Bins]]:
+    """Returns the bins of each feature. part: the site's training rows. pooled: how many all sites have"""
+    def search(name: str) -> Program[list[Bins]]:
+        if name in analysis.categories:
+            return _of_categories(rows[name][part], len(analysis.categories[name]), limits)
+        keys = _keys(rows[name][part].astype(np.float32))
+        return _of_numbers(keys, len(part), analysis["max_bin"], pooled, limits)
+
+    return list(itertools.chain(*(yield from together(search(name) for name, in analysis.terms))))
+
+
+def _of_categories(codes: Array, count: int, limits: Limits) -> Program[list[Bins]]:
+    """A merged category gets no split, or else a failing one would follow from the leaves of the others."""
+    sizes = np.bincount(np.nan_to_num(codes, nan=count).astype(np.intp), minlength=count + 1)
+    filled = np.flatnonzero(~(yield from limits.is_below(sizes, 1)))
+    parts = yield from limits.merged(sizes[filled])
+    alone = {int(filled[part[0]]) for part in parts if len(part) == 1 < len(parts)}
+    return [Bins(np.ones(int(index in alone), np.float32), {index, count} <= alone) for index in range(count)]
+
+
+def _of_numbers(keys: Array, rows: int, max_bin: int, pooled: int, limits: Limits) -> Program[list[Bins]]:
+    """Counts rows only in the final intervals, which all pass, and only if they exceed the bins."""
+    is_filled, has_missing = yield from limits.passes(np.array([len(keys), rows - len(keys)]), if_empty=False)
+    if not is_filled:
+        return [Bins(np.zeros(0, np.float32), False)]
+    starts = yield from _divided(keys, 2 * max_bin, pooled, limits)
+    # The number of all rows is known, so a few missing values have to count as high ones.
+    counted = len(keys) if has_missing else rows
+
+    def sizes() -> Array:
+        return np.diff(np.searchsorted(keys, starts.astype(np.uint32)), append=counted)
+
+    # From the top down, so that an interval starts at its values and not in the gap below them.
+    starts = starts[::-1][np.array((yield from limits.intervals(sizes()[::-1])), np.intp) - 1][::-1]
+    total = np.ones(len(starts), np.int64)
+    if len(starts) > max_bin or limits.is_off:
+        total, = yield Request("counts by interval", [counts(sizes())], starts)
+    intervals = np.stack([starts, total])[:, total > 0]
+    edges = edges_of(intervals, max_bin, intervals[1] > bin_size(intervals[1], max_bin))
+    # Some processors take a subnormal threshold for 0.
+    return [Bins(np.unique(np.where((edges > 0) & (edges < TINY), TINY, edges)), bool(has_missing))]
+
+
+def _divided(keys: Array, wanted: int, pooled: int, limits: Limits) -> Program[Array]:
+    """Halves intervals of float32 values while they pass, without counting. Returns the starts of all.
+
+    Once there are enough intervals, it halves only those with more than their share of the rows.
+    """
+    starts, halved, passing = [np.zeros(1, np.int64)], np.zeros(1, np.int64), 1
+    for shift in reversed(range(KEY_BITS)):
+        low = np.add.outer(halved, [0, 1 << shift]).ravel()
+        starts.append(low[1::2])
+        own = (np.searchsorted(keys, (low + (1 << shift) - 1).astype(np.uint32), "right")
+               - np.searchsorted(keys, low.astype(np.uint32)))
+        halves = yield from limits.passes(own, if_empty=False, vetoes=False)
+        passing += int(halves.reshape(-1, 2).all(axis=1).sum())
+        if passing > wanted:
+            halves[halves] = ~(yield from limits.is_below(own[halves], pooled // wanted))
+        halved = low[halves]
+    return np.sort(np.concatenate(starts))
+
+
+def bin_size(rows: Array, max_bin: int) -> float:
     """The rows in each bin, if every interval that has more takes only one. It is 0 while bins are unused."""
     largest = np.sort(rows[rows > 0])[::-1]
     if len(largest) <= max_bin:

@@ -3,19 +3,23 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 
 import numpy as np
 
 from anabranch._base.documents import Document
+from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses.bins import binned, feature_names, features, find_edges
+from anabranch._protocol.privacy.exact_sums import Part
+from anabranch._questions.analyses.bins import Bins, binned, feature_names, features, find_bins
 from anabranch._questions.analyses.definition import BINARY, MULTICLASS, REGRESSION, Analysis
 from anabranch._questions.analyses.design import scales
 from anabranch._questions.analyses.disclosure import Check, column_of
 from anabranch._questions.analyses.relations import View
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.analyses.tree import Splitter, Tree
+from anabranch._questions.disclosure import splits
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import (
     WIDE_BITS,
@@ -30,7 +34,9 @@ from anabranch._tables.keys import MAX_COLUMNS
 from anabranch.errors import AnabranchError
 
 METRICS = {BINARY: "logloss", MULTICLASS: "mlogloss", REGRESSION: "rmse"}
-EXACT_BITS = 52  # sums of so many bits are exact in float64
+EXACT_BITS = splits.SUM_BITS  # sums of so many bits are exact in float64
+CANDIDATES_AT_ONCE = 1 << 14  # in one hidden search
+CANDIDATE_BYTES = 2000
 MAX_CELLS = 20_000_000  # in the histograms of one level
 MAX_SQUARES = 1e18  # XGBoost squares sums of gradients in float32
 GOLDEN = (math.sqrt(5) - 1) / 2
@@ -45,8 +51,9 @@ def memory(analysis: Analysis) -> Memory:
         raise AnabranchError(f"the trees can have {MAX_COLUMNS:,} features, and {MAX_CELLS:,} histogram "
                              "cells in a level: lower max_depth or max_bin, or use fewer columns")
     nodes = analysis["num_boost_round"] * classes << analysis["max_depth"] + 1
+    searched = min(2 * cells, max(CANDIDATES_AT_ONCE, 2 * count * analysis["max_bin"]))
     return Memory(8 * 2 * len(analysis.columns) + 6 * count + 48 * classes + 80,
-                  64 * cells + 600 * count * analysis["max_bin"] + 1200 * nodes)
+                  128 * cells + CANDIDATE_BYTES * searched + 600 * count * analysis["max_bin"] + 1200 * nodes)
 
 
 def labels_of(analysis: Analysis, rows: Rows) -> Array:
@@ -83,8 +90,6 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
 
 
 class Boosting:
-    find_edges = staticmethod(find_edges)
-
     def __init__(self, analysis: Analysis, rows: Rows, limits: Limits) -> None:
         self._analysis, self._rows, self._limits = analysis, rows, limits
         self._objective, self._classes = analysis["objective"], analysis.options.get("num_class", 1)
@@ -94,24 +99,45 @@ class Boosting:
         self._margins = np.zeros((self._classes, len(rows)), np.float32)
         self._losses: list[float] = []
         self._pooled_training = self._pooled_held_out = 0
-        self._dropped = [0, 0]
+        self._is_hidden = False
 
     def fit(self) -> Program[Document]:
         analysis = self._analysis
         base, units = yield from self._start()
-        edges, present = yield from self.find_edges(
-            features(analysis, self._rows, self._order[:self._training]), analysis["max_bin"],
-            self._pooled_training)
-        bins = np.empty((len(edges), len(self._y)), np.uint16)
+        self._is_hidden = yield from splits.are_hidden(self._limits)
+        if self._is_hidden and analysis["alpha"]:
+            raise RefusalError("alpha needs the pooled histograms, whose cells can have a single row",
+                               f"use lambda instead, or {splits.CONSENT}")
+        self._limits = splits.for_trees(self._limits)
+        found = yield from self._find_bins()
+        bins = np.empty((len(found), len(self._y)), np.uint16)
         for index, values in enumerate(features(analysis, self._rows, self._order)):
-            bins[index] = binned(values, edges[index])
+            bins[index] = binned(values, found[index].edges)
         self._margins += np.float32(base_margin(self._objective, base))
-        trees = yield from self._boost(Splitter(analysis, edges, units), bins)
+        trees = yield from self._boost(Splitter(analysis, found, units), bins)
         best = self._best() if analysis["early_stopping_rounds"] else None
         return {"trees": trees if best is None else trees[:(best + 1) * self._classes], "base_score": base,
-                "edges": [each.tolist() for each in edges], "best_iteration": best, "losses": self._losses,
-                "nobs": self._pooled_training, "held_out": self._pooled_held_out, "dropped": self._dropped,
-                "missing": [self._pooled_training - each for each in present]}
+                "edges": [each.edges.tolist() for each in found], "best_iteration": best,
+                "losses": self._losses, "nobs": self._pooled_training, "held_out": self._pooled_held_out,
+                "missing": [each.has_missing for each in found],
+                "unused": [name for name, each in zip(feature_names(analysis), found, strict=True)
+                           if not (len(each.edges) or each.has_missing)]}
+
+    def _find_bins(self) -> Program[list[Bins]]:
+        return find_bins(self._analysis, self._rows, self._order[:self._training], self._pooled_training,
+                         self._limits)
+
+    def _count(self, labels: Array, levels: list[Part]) -> Program[list[Array]]:
+        """Adds up the training and held-out rows, and the labels, once all of them are known to pass."""
+        sizes, limits = np.array([self._training, len(self._y) - self._training]), self._limits
+        passing = yield from limits.passes(np.append(sizes, labels))
+        if not passing[:2].all():
+            raise RefusalError(f"the rows that validation_fraction holds out, or the others, rest on "
+                               f"{limits.rule}", f"{HOLD_OUT_MORE}, or hold out no rows")
+        if not passing.all():
+            raise RefusalError(f"a value of {self._analysis['outcome']!r} rests on {limits.rule}",
+                               "merge the rare values of the outcome, or add sites")
+        return (yield Request("numbers of rows", [counts(sizes), counts(labels), *levels]))
 
     def _start(self) -> Program[tuple[float, list[float]]]:
         """Returns the first prediction, and the largest units at which no sum of gradients is rounded."""
@@ -120,18 +146,11 @@ class Boosting:
         labels = np.bincount(y.astype(np.intp), minlength=classes) if classes else np.zeros(0)
         limits.require_own(name, labels)
         limits.require_own("validation_fraction", len(self._y) - len(y), HOLD_OUT_MORE)
-        # Histograms show single rows of any feature, so the rules protect only the outcome.
         check = Check(self._analysis, limits)
         views = [] if classes else [View([], [column_of(name, y.astype(float))], np.arange(len(y)))]
         check.require_own(*views)
-        sizes, labels, *levels = yield Request("numbers of rows", [
-            counts([len(y), len(self._y) - len(y), *limits.dropped(self._rows.dropped)]), counts(labels),
-            *(check.parts(*views) if views else [])])
-        rows, held_out, *self._dropped = sizes.tolist()
-        self._pooled_training, self._pooled_held_out = rows, held_out
-        limits.require_rows(1, pooled=rows)
-        limits.require_pooled([name], [labels])
-        limits.require_pooled(["validation_fraction"], [np.array([held_out])], HOLD_OUT_MORE)
+        sizes, labels, *levels = yield from self._count(labels, check.parts(*views) if views else [])
+        self._pooled_training, self._pooled_held_out = rows, held_out = sizes.tolist()
         if not rows or self._analysis["validation_fraction"] and not held_out:
             raise FitError("there are no rows to train on, or none to hold out")
         unit = 2.0 ** (EXACT_BITS - rows.bit_length())
@@ -148,27 +167,65 @@ class Boosting:
         return float(np.float32(mean)), [math.ldexp(1, EXACT_BITS - math.frexp(bound)[1]), unit]
 
     def _boost(self, splitter: Splitter, bins: Array) -> Program[list[Document]]:
-        """The loss after a round travels with the first histograms of the next one."""
+        """The loss after a round travels with the first sum of the next one."""
         done: list[Document] = []
         for iteration in range(self._analysis["num_boost_round"] + 1):
             trees = [] if iteration == self._analysis["num_boost_round"] else [
                 Tree(splitter, bins, each) for each in self._gradients(splitter.units)]
             losses = [reals(self._held_out_loss(), WIDE_BITS)] if iteration and self._pooled_held_out else []
             shared = [splitter.edges, splitter.units] if not done else done[-self._classes:]
-            while (growing := [tree for tree in trees if tree.is_growing]) or losses:
-                parts = [counts(tree.histograms()) for tree in growing]
-                totals = yield Request("histograms of gradients", parts + losses,
+            while (growing := [tree for tree in trees if tree.level]) or losses:
+                totals = yield Request("sums of gradients" if self._is_hidden else "histograms of gradients",
+                                       self._parts(growing) + losses,
                                        [shared, *(tree.state for tree in trees)])
                 if losses and self._stops_after(float(as_floats(totals.pop(), WIDE_BITS)[0])):
                     return done
                 losses = []
-                for tree, total in zip(growing, totals, strict=True):
-                    tree.grow(total)
+                if self._is_hidden:
+                    yield from self._grow_hidden(splitter, growing, totals)
+                else:
+                    self._grow_openly(splitter, growing, totals)
             for margins, tree in zip(self._margins, trees, strict=False):
                 margins += tree.outputs()
                 done.append(tree.fields(len(done)))
             del trees
         return done
+
+    def _parts(self, trees: list[Tree]) -> list[Part]:
+        if self._is_hidden:
+            return [counts(tree.root_sums()) for tree in trees]
+        return [counts(tree.histograms()) for tree in trees] + [
+            splits.open_counters(self._limits, tree.sides(tree.level))
+            for tree in trees if not self._limits.is_off]
+
+    def _grow_openly(self, splitter: Splitter, trees: list[Tree], totals: list[Array]) -> None:
+        """Adds one level to each tree."""
+        for index, tree in enumerate(trees):
+            shape = len(tree.level), 2, len(splitter.candidates)
+            passing = (np.ones(shape, bool) if self._limits.is_off
+                       else splits.open_verdicts(self._limits, totals[len(trees) + index]).reshape(shape))
+            tree.grow(tree.best(totals[index], passing.all(axis=1)))
+
+    def _grow_hidden(self, splitter: Splitter, trees: list[Tree], totals: list[Array]) -> Program[None]:
+        """Completes the trees. The nodes of a level share their sums, as far as the memory allows."""
+        size = len(splitter.candidates)
+        for tree, total in zip(trees, totals, strict=True):
+            tree.start(total)
+            if not size:
+                tree.grow([(-1, total)])
+        while nodes := [(tree, node) for tree in trees for node in tree.level]:
+            found: list[tuple[int, Array]] = []
+            for batch in itertools.batched(nodes, max(1, CANDIDATES_AT_ONCE // size), strict=False):
+                own = [(tree, [node for _, node in pairs])
+                       for tree, pairs in itertools.groupby(batch, lambda pair: pair[0])]
+                left, rows = zip(*(tree.candidates(each) for tree, each in own), strict=True)
+                best = yield from splits.best_hidden(
+                    self._limits, splits.Candidates(np.concatenate(left), np.concatenate(rows)),
+                    splitter.goal(np.concatenate([tree.totals(each) for tree, each in own])))
+                found += zip(*best, strict=True)
+            for tree in trees:
+                chosen, found = found[:len(tree.level)], found[len(tree.level):]
+                tree.grow(chosen)
 
     def _gradients(self, units: Array) -> Array:
         """Rounding each row's values makes their sums independent of the sites."""

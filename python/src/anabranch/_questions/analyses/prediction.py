@@ -83,7 +83,7 @@ class FittedModel:
         if listed := ", ".join(f"{name!r} ({count:,} {'row' if count == 1 else 'rows'})"
                                for name, count in unseen.items() if count):
             return dataclasses.replace(found, notes=[
-                *found.notes, "values are missing in columns that were never missing in training, so the "
+                *found.notes, "values are missing in columns that were hardly missing in training, so the "
                               f"trees take them for high or low ones: {listed}"])
         return found
 

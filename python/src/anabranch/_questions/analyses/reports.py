@@ -284,7 +284,9 @@ def _boosting(analysis: Analysis, fit: Document) -> Document:
                   [f"held-out {METRICS[analysis['objective']]}", fit["losses"][kept]]]
     table: list[Document] = [{"feature": name, "splits": count, "total_gain": gain}
                              for name, count, gain in zip(names, splits, gains, strict=True)]
-    return {"title": f"Boosted trees for {analysis.modeled}", "facts": facts,
+    notes = [f"the trees cannot use {', '.join(map(repr, unused))}, whose values are constant, or too rare "
+             "for the disclosure rule"] if (unused := fit.get("unused")) else []
+    return {"title": f"Boosted trees for {analysis.modeled}", "facts": facts, "notes": notes,
             "table": sorted(table, key=lambda row: -row["total_gain"])}
 
 

@@ -170,9 +170,6 @@ def conflicts(config: SiteConfig) -> Iterator[str]:
             yield f"{start} does not apply to {', '.join(others)}: add them to researchers too"
         if config.privacy["noise"] and (exact := [kind for kind in each.kinds if kind != TRAINING]):
             yield f"{start} does not apply to {', '.join(exact)}, because privacy.noise permits only training"
-        if BOOSTING in each.kinds and (limit := _limit_against_trees(config)):
-            yield (f"{start} does not apply to {BOOSTING}, because trees have cells below privacy.{limit}: "
-                   "remove that kind, or accept such cells with privacy.allow_small_tree_cells")
         for kind in each.kinds:
             for dataset in each.datasets if kind in (STATISTICS, *PERMISSIONS) else ():
                 key, listed = _opt_in(config, kind, dataset)
@@ -291,18 +288,6 @@ def _beyond_tree_limits(config: SiteConfig, use: Use) -> RefusalError | None:
         if use.analysis[key] > (most := config.trees[own]):
             return RefusalError(f"{key} exceeds {most}, this site's privacy.{own}",
                                 f"set {key} to at most {most}", "permission")
-    if limit := _limit_against_trees(config):
-        return RefusalError(
-            f"the histograms of trees have cells below privacy.{limit}, which this site has not accepted "
-            "(privacy.allow_small_tree_cells)", "ask the site to accept such cells, or fit a glm instead",
-            "limit")
-    return None
-
-
-def _limit_against_trees(config: SiteConfig) -> str | None:
-    """The key under privacy because of which the site refuses all boosting, if any."""
-    if (config.min_cell or config.min_pooled_cell or 1) > 1 and not config.trees["allow_small_tree_cells"]:
-        return "min_cell" if config.min_cell else "min_pooled_cell"
     return None
 
 
