@@ -90,7 +90,7 @@ def one_site(analysis: dict[str, Any], file: pathlib.Path) -> tuple[float, int, 
     asked, meter, began = Analysis.of(analysis), Meter(0, False), time.process_time()
     pathlib.Path("/proc/self/clear_refs").write_text("5")  # resets the peak
     rows = kinds.rows_of(file, asked)
-    steps = kinds.start(asked, rows, Limits())
+    steps = kinds.start(asked, rows, Limits(shows_tree_cells=True))
     while steps.request:
         steps.take(exact_sums.residues(steps.request.parts))
     assert steps.outcome and "result" in steps.outcome
