@@ -5,7 +5,7 @@ import re
 
 import numpy as np
 import pytest
-from consortium import write_app
+from consortium import consenting, write_app
 from test_simulate import built
 
 from anabranch import AnabranchError
@@ -39,7 +39,7 @@ def app(tmp_path):
     for number, site in enumerate(("east", "north", "west")):
         (home := folder / "sites" / site).mkdir(parents=True)
         np.save(home / "target.npy", np.random.default_rng(number).normal(1, 0.1, VALUES).astype(np.float32))
-        (home / "site.yaml").write_text("data: {target: target.npy}\n", "utf-8")
+        (home / "site.yaml").write_text(consenting("data: {target: target.npy}\n"), "utf-8")
     return folder
 
 
@@ -47,7 +47,7 @@ def app(tmp_path):
 @pytest.mark.skipif(bool(built()), reason="the jars are not built")
 def test_it_prints_the_bytes_and_the_difference_of_separate_simulations(app, capsys):
     def score(seed, settings):
-        results = simulate_app(app, (), {"seed": seed} | settings)
+        results = simulate_app(app, (), {"seed": seed, "protection.kind": "plain"} | settings)
         return np.mean([each.together.value for each in results.values()])
 
     app_commands.simulate("anabranch", [str(app), "--set", "encoding.preset=shared-grid",

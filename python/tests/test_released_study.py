@@ -24,7 +24,7 @@ def test_training_ends_as_it_does_undisturbed_and_statistics_are_asked_again(tmp
     pytest.importorskip("pandas")
     with tarfile.open(FIXTURE / "study.tar.xz") as archive:
         archive.extractall(tmp_path, filter="data")
-    with Consortium(tmp_path) as study:
+    with Consortium(tmp_path, by_default=True) as study:
         assert [run.state for run in study.runs.list()] == ["finished", "running", "queued", "queued"]
         earlier = study.runs.show(2).reports()
         study.serve()
@@ -33,6 +33,10 @@ def test_training_ends_as_it_does_undisturbed_and_statistics_are_asked_again(tmp
             # The folder names the site's privacy journal by its absolute path.
             replace(study.home(site) / "site-state/site.json", "/tmp/study", json.dumps(str(tmp_path))[1:-1])
             study.start(site, "site", "own.invite")
+        for site in SITES:  # the runs have no masks, so they wait at an upgraded site
+            for run in 2, 3:
+                study.said(site, f"run {run} .*awaits the site's consent")
+        study.decide(*SITES)
 
         ended = [study.ended(run) for run in study.runs.list()]
         assert [run.state for run in ended] == ["finished"] * 3 + ["failed"], [run.reason for run in ended]
@@ -44,7 +48,9 @@ def test_training_ends_as_it_does_undisturbed_and_statistics_are_asked_again(tmp
 
         rows = np.vstack([np.loadtxt(study.home(site) / "table.csv", delimiter=",", skiprows=1)
                           for site in SITES])[:, [0, 3]]
-        found = study.runs.statistics(study.ended(study.runs.resume(ended[3])))
+        again = study.runs.resume(ended[3])
+        study.decide(*SITES)
+        found = study.runs.statistics(study.ended(again))
         np.testing.assert_allclose(found["mean"], rows.mean(0), rtol=1e-9)
         np.testing.assert_allclose(found["std"], rows.std(0, ddof=1), rtol=1e-9)
         released = json.loads((FIXTURE / "statistics.json").read_text())["columns"]

@@ -147,7 +147,7 @@ def test_a_run_is_fedavg_and_another_continues_from_it(study):
     for site in SITES:
         kept, = study.home(site).glob(f"site-state/runs/{second.id}-*/model.npz")
         np.testing.assert_array_equal(np.load(kept)["w"], weights(second))
-    simulated = simulate_app(study.plain, [study.home(site) for site in SITES])
+    simulated = simulate_app(study.plain, [study.home(site) for site in SITES], {"protection.kind": "plain"})
     np.testing.assert_array_equal(simulated["north"].model["w"], weights(first))
 
 

@@ -156,7 +156,8 @@ def test_each_simulated_site_reads_by_its_own_format(tmp_path, monkeypatch):
         (tmp_path / name).mkdir()
         (tmp_path / name / "site.yaml").write_text(
             "data: {own: rows.csv, shared: ../rows.csv}\n"
-            f"tables: {{own: &format {{missing: {code}}}, shared: *format}}\n")
+            f"tables: {{own: &format {{missing: {code}}}, shared: *format}}\n"
+            "privacy: {protection: plain, allow_site_totals: true}\n")
     for folder in tmp_path, tmp_path / "north", tmp_path / "south":
         (folder / "rows.csv").write_text("x,y\n1,0\n2,0\n4,0\n")
     monkeypatch.setattr(simulation, "simulate", lambda _, fit, data, **more: {

@@ -31,6 +31,7 @@ def fit(model, ask, x):
 
 def write_sites(north, south):
     common = "statistics: {train: [grams, sex]}\nshare_errors: true\n"
+    common += "privacy: {protection: plain, allow_site_totals: true}\n"
     (north / "rows.csv").write_text(
         "masa ciała;płeć\n" + "3.250;1,0\n950;2,0\n-99;2,0\n2.400;.\n1.800;9,0\n" * 6, "cp1250")
     (north / "site.yaml").write_text(

@@ -11,9 +11,16 @@ from collections.abc import Mapping, Sequence
 from anabranch._apps.code import AppCode, imported
 from anabranch._apps.folder import SITES, AppFolder, extra_of
 from anabranch._base.documents import Document
+from anabranch._base.shareable import RefusalError
+from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
+from anabranch._protocol.privacy._schemes import BETWEEN_SITES, KEY
 from anabranch._protocol.privacy.floor import PrivacyFloor
+from anabranch._simulation.rehearsal import at_each
+from anabranch._simulation.server.jvm_process import InvalidSettingsError
 from anabranch._simulation.training.simulated_sites import _TestsBySite
+from anabranch._site.policy.permissions import TRAINING
 from anabranch._site.policy.site_config import FILE, SiteConfig
+from anabranch._site.policy.site_rules import Use, consent_of
 from anabranch._tables.table_format import declared
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.join import Result
@@ -21,6 +28,8 @@ from anabranch.simulate import simulate
 
 # Those of a new server.
 DEFAULTS = {"seed": "42", "round.limit": "20"}
+_MASKED = {"protection.kind": "masked", KEY: BETWEEN_SITES}
+_UNMASKED_PRESETS = {"aono": "encrypted", "esmfl": "sealed", "fedopt-encrypted": "encrypted"}
 
 
 def simulate_app(app: str | os.PathLike[str], sites: Sequence[str | os.PathLike[str]] = (),
@@ -28,14 +37,45 @@ def simulate_app(app: str | os.PathLike[str], sites: Sequence[str | os.PathLike[
                  ) -> dict[str, Result]:
     """sites: folders with a site.yaml, which give the sites their names; by default those in `APP/sites`"""
     folder = AppFolder(app)
-    return simulate_with(folder, sites, DEFAULTS | folder.settings(settings), statistics)
+    values, configs = DEFAULTS | folder.settings(settings), _configs(folder, sites)
+    protection, obstacle = _stated_protection(values), ""
+    if protection is None and len(configs) >= FEWEST_SITES:  # as the server decides for a submitted run
+        try:
+            return simulate_with(folder, sites, _MASKED | values, statistics)
+        except InvalidSettingsError as problem:
+            if KEY in values:
+                raise
+            obstacle = f"{problem}. Correct that, unless the run is to have no masks. In that case, "
+
+    def require_consent(config: SiteConfig) -> None:
+        """Nobody can approve a simulated run, so only site.yaml can consent to it."""
+        consent = consent_of(config, Use(TRAINING), protection or "plain", len(configs))
+        if consent.is_missing:
+            raise RefusalError(f"a real run would need the site's consent, because {consent.why}",
+                               "to simulate it, set privacy.protection: plain and privacy.allow_site_totals: "
+                               f"true in the {FILE} of these sites")
+
+    try:
+        at_each(configs, require_consent)
+    except RefusalError as refusal:
+        raise RefusalError(obstacle + refusal.cause, refusal.remedy) from None
+    return simulate_with(folder, sites, values, statistics)
+
+
+def _stated_protection(values: Mapping[str, str]) -> str | None:
+    preset = values.get("privacy.preset", "none").lower()
+    by_preset = None if preset == "none" else _UNMASKED_PRESETS.get(preset, "masked")
+    return values.get("protection.kind", "").lower() or by_preset
 
 
 def simulate_with(folder: AppFolder, sites: Sequence[str | os.PathLike[str]], values: Mapping[str, str],
                   statistics: Document | None, only_scores: bool = False) -> dict[str, Result]:
     """values: all settings of the run. only_scores: prints nothing, and trains no local-only baseline"""
-    configs = _configs([pathlib.Path(each) for each in sites] or sorted(
-        each for each in (folder.path / SITES).glob("[!.]*") if each.is_dir()))
+    configs = _configs(folder, sites)
+    for config in configs.values():
+        if config.launch or PrivacyFloor(**config.privacy) != PrivacyFloor():
+            warnings.warn(f"{config.file}: a simulation ignores launch, and the limits under privacy",
+                          AnabranchWarning, stacklevel=2)
     rounds, seed = integer_setting(values, "round.limit"), integer_setting(values, "seed")
     # `fit` may read files too, and all sites call it in this process.
     tables = {path: stated for config in configs.values() for path, stated in config.tables.items()}
@@ -59,7 +99,9 @@ def simulate_with(folder: AppFolder, sites: Sequence[str | os.PathLike[str]], va
             alone=not only_scores, **shared, **options)
 
 
-def _configs(paths: Sequence[pathlib.Path]) -> dict[str, SiteConfig]:
+def _configs(folder: AppFolder, sites: Sequence[str | os.PathLike[str]]) -> dict[str, SiteConfig]:
+    paths = [pathlib.Path(each) for each in sites] or sorted(
+        each for each in (folder.path / SITES).glob("[!.]*") if each.is_dir())
     if not paths:
         raise AnabranchError(f"name the folders of the simulated sites, each with a {FILE}, or put them in "
                              f"the app's folder '{SITES}'")
@@ -70,9 +112,6 @@ def _configs(paths: Sequence[pathlib.Path]) -> dict[str, SiteConfig]:
         name = config.file.parent.resolve().name
         if name in configs:
             raise AnabranchError(f"two sites are in folders named {name}: give each a name of its own")
-        if config.launch or config.protection == "masked" or PrivacyFloor(**config.privacy) != PrivacyFloor():
-            warnings.warn(f"{config.file}: a simulation ignores launch and privacy", AnabranchWarning,
-                          stacklevel=3)
         configs[name] = config
     return configs
 

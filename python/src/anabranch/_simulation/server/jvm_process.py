@@ -23,6 +23,10 @@ TRAINING_VARIABLES = {"TORCHINDUCTOR_CACHE_DIR", "ONEDNN_PRIMITIVE_CACHE_CAPACIT
 _IGNORED_VARIABLES = {*TRAINING_VARIABLES, "PYTEST_CURRENT_TEST"}  # pytest changes it for every test
 
 
+class InvalidSettingsError(AnabranchError):
+    """The JVM has refused the settings, so no site has started."""
+
+
 class Launch(NamedTuple):
     """Everything that a JVM gets at its start. It serves another federation only if none of it has changed.
 
@@ -94,7 +98,7 @@ class JvmProcess:
             if word == expected:
                 return rest
             if word == "failed":
-                raise AnabranchError(rest)
+                raise InvalidSettingsError(rest) if "invalid" in self.told else AnabranchError(rest)
             self.told[word].append(rest)
         code = self._process.wait()
         self._log.seek(0)

@@ -42,6 +42,7 @@ import org.slf4j.LoggerFactory;
  * broker localhost:PORT      the topics are there: now the model is published, then a line comes in
  * job http://localhost:PORT  the job runs, and this is Flink's web UI
  * ended                      the job, topics and keys are gone, after the line "end" came in
+ * invalid                    the settings are the cause of the failure that follows
  * failed REASON              the end
  * </pre>
  *
@@ -154,6 +155,9 @@ final class LocalFederationMain {
     String reason = e.getMessage() == null ? e.toString() : e.getMessage();
     if (e instanceof FlinkException || e instanceof ExecutionException) {
       reason = JobFailures.reason(e);
+    }
+    if (e instanceof ConfigException) {
+      say("invalid");
     }
     say("failed " + reason.replace('\n', ' '));
   }

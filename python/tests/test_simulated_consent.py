@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""`anabranch simulate` has the protection of a real run, and needs the same consent."""
+
+import numpy as np
+import pytest
+from consortium import consenting, table_of, write_app
+
+from anabranch import AnabranchError
+from anabranch._simulation import app as simulation
+
+SITES = "east", "north", "west"
+
+
+def sites_of(folder, consenting_sites=()):
+    for site in SITES:
+        (folder / site).mkdir(exist_ok=True)
+        np.save(folder / site / "table.npy", table_of(site))
+        text = "data: {table: table.npy}\n"
+        (folder / site / "site.yaml").write_text(consenting(text) if site in consenting_sites else text)
+    return [folder / site for site in SITES]
+
+
+@pytest.mark.parametrize("count, settings, kind, why", [
+    (3, {}, "masked", None), (3, {"privacy.preset": "safer"}, None, None),
+    (2, {}, None, "has fewer than three sites"), (3, {"protection.kind": "plain"}, "plain", "is not masked"),
+    (3, {"privacy.preset": "esmfl"}, None, "is not masked")])
+def test_only_a_masked_simulation_needs_no_consent(tmp_path, monkeypatch, count, settings, kind, why):
+    monkeypatch.setattr(simulation, "simulate", lambda *_, settings, **more: settings)
+    app, sites = write_app(tmp_path / "app"), sites_of(tmp_path, ["east"])[:count]
+    if why:
+        with pytest.raises(AnabranchError, match=f"^north.*need the site's consent, because it {why}"):
+            simulation.simulate_app(app, sites, settings)
+        sites_of(tmp_path, SITES)
+    assert simulation.simulate_app(app, sites, settings).get("protection.kind") == kind
+
+
+@pytest.mark.full
+def test_settings_that_masks_exclude_need_consent(tmp_path):
+    app, robust = write_app(tmp_path / "app"), {"aggregation.rule": "median", "round.limit": 1}
+    with pytest.raises(AnabranchError, match="aggregation.rule.*north, west: .*consent"):
+        simulation.simulate_app(app, sites_of(tmp_path, ["east"]), robust)
+
+    assert simulation.simulate_app(app, sites_of(tmp_path, SITES), robust)["east"].counted == 1
