@@ -63,7 +63,7 @@ class Asked:
         """Returns whether the newest run's process may send values."""
         run = self.folder.run(self.folder.offers()[-1])
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            waiting = pool.submit(site_sets.await_clearance, run, contributing)
+            waiting = pool.submit(site_sets.clearance_in(run), contributing)
             until(lambda: site_sets.is_requested(run))
             assert self.site.supervisor.has_news() and not waiting.done()
             self.site.statuses()

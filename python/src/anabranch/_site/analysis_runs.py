@@ -27,7 +27,7 @@ from anabranch._questions.site import QuestionSite
 from anabranch._questions.statistics import Statistics
 from anabranch._questions.totals.console import TotalsConsole
 from anabranch._questions.totals.prepared_query import preparation_of, read_query
-from anabranch._site import provenance
+from anabranch._site import provenance, site_sets
 from anabranch._site.past_runs import NO_RESULT
 from anabranch._site.worker_config import WorkerConfig
 
@@ -65,8 +65,8 @@ def summarize(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig
     own = Statistics(table, query, limits, floor.min_rows, memory_of(config, table, query.dataset), folder)
     provenance.note_inputs(folder, [query.dataset], read_at,
                            _shared_rows(own.rows, not preparation_of(query).criteria, limits))
-    outcome = QuestionSite(own.program, limits, own.digest).take_part(invitation, folder / "state", floor,
-                                                                      TotalsConsole())
+    site = QuestionSite(own.program, limits, own.digest, on_sites=site_sets.clearance_in(folder))
+    outcome = site.take_part(invitation, folder / "state", floor, TotalsConsole())
     if "error" in outcome:
         (folder / NO_RESULT).touch()
     return outcome.get("error") or "the statistics are complete"
@@ -87,7 +87,8 @@ def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
 
     read_at, limits, table = time.time(), limits_of(config, floor), paths[analysis.dataset]
     rows = kinds.rows_of(table, analysis, limit, memory_of(config, table, analysis.dataset))
-    site = analysis_site(analysis, rows, limits, floor.min_rows, generator, require_budget, limit)
+    site = analysis_site(analysis, rows, limits, floor.min_rows, generator, require_budget, limit,
+                         site_sets.clearance_in(folder))
     provenance.note_inputs(folder, [analysis.dataset], read_at, _shared_rows(
         len(rows), not (analysis.preparation.criteria or rows.dropped), limits))
     outcome = site.take_part(invitation, folder / "state", floor, TotalsConsole())

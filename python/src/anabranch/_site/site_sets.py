@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import pathlib
 import time
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from typing import NamedTuple
 
 from anabranch._base import documents
@@ -46,11 +46,14 @@ class Difference(NamedTuple):
     unaware: frozenset[str]
 
 
-def await_clearance(run: pathlib.Path, contributing: Sequence[str]) -> None:
-    """Called in a run's process before any value leaves. If consent is missing, the service ends it."""
-    documents.write(run / _REQUEST, {"sites": sorted(contributing)})
-    while is_requested(run):
-        time.sleep(_POLL_SECONDS)
+def clearance_in(run: pathlib.Path) -> Callable[[Sequence[str]], None]:
+    """The `on_sites` of a run's process. If consent is missing, the service ends the process meanwhile."""
+    def await_clearance(contributing: Sequence[str]) -> None:
+        documents.write(run / _REQUEST, {"sites": sorted(contributing)})
+        while is_requested(run):
+            time.sleep(_POLL_SECONDS)
+
+    return await_clearance
 
 
 def is_requested(run: pathlib.Path) -> bool:

@@ -23,8 +23,8 @@ import java.util.function.Consumer;
  */
 @Internal
 public final class OlderRuns {
-  private static final int LAST_LAYOUT_OF_0_5 = 3;
-  private static final int LAST_VERSION_OF_0_5 = 4;
+  private static final int LAST_OLDER_LAYOUT = 4;
+  private static final int LAST_OLDER_VERSION = 5;
 
   private OlderRuns() {}
 
@@ -65,8 +65,8 @@ public final class OlderRuns {
     JsonNode input = Documents.decode(run.input(), Files.readAllBytes(run.input()), JsonNode.class);
     boolean isOlder =
         run.definition().task().equals(RunDefinition.STATISTICS)
-            ? input.path("layout").asInt() <= LAST_LAYOUT_OF_0_5
-            : input.path("version").asInt() <= LAST_VERSION_OF_0_5;
+            ? input.path("layout").asInt() <= LAST_OLDER_LAYOUT
+            : input.path("version").asInt() <= LAST_OLDER_VERSION;
     if (isOlder) {
       Reason reason =
           new Reason(

@@ -5,7 +5,6 @@ import anabranch.protocol.Internal;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.PythonDecoder;
 import anabranch.server.runs.store.Run;
-import anabranch.server.runs.store.RunDefinition;
 import anabranch.server.runs.store.RunStatus;
 import com.fasterxml.jackson.databind.JsonNode;
 import java.io.IOException;
@@ -58,8 +57,7 @@ public final class ResultDecoder {
     if (run.trains() || run.status().state() != RunStatus.State.FINISHED) {
       return Map.of();
     }
-    if (run.definition().task().equals(RunDefinition.ANALYSIS)
-        && Files.size(run.folder().resolve("app.tar")) > 0) {
+    if (run.definition().needsAppToDecode()) {
       return Map.of("problem", "that takes the app's code, which the server never runs");
     }
     Attempt last = attempts.get(run.id());

@@ -86,6 +86,16 @@ public record RunDefinition(
     return !code.equals(Digest.ofContent(new byte[0], 0, 0).toHex());
   }
 
+  /** The server never runs an app's code, so it cannot decode such a result. */
+  public boolean needsAppToDecode() {
+    return task.equals(ANALYSIS) && hasApp();
+  }
+
+  /** Whether its sites say when it ends, and whether it has a result. Others have a round limit. */
+  public boolean isProgramOfSums() {
+    return !task.equals(TRAINING) && effective.getOrDefault("round.limit", "0").equals("0");
+  }
+
   /** Otherwise only the app's code says what the run computes. */
   public boolean asksInInput() {
     return !task.equals(TRAINING) && !(task.equals(EVALUATION) && hasApp());

@@ -3,25 +3,24 @@ package anabranch.server.runs.watch;
 
 import anabranch.server.runs.store.PythonDecoder;
 import anabranch.server.runs.store.Run;
-import anabranch.server.runs.store.RunDefinition;
 import anabranch.server.runs.store.RunStatus;
 import anabranch.server.runs.store.Scores;
 import java.io.IOException;
 
 /**
- * Decides whether an analysis has failed, before its run counts as finished. The sites say so with
- * their last sum, so a successful run does not wait for Python.
+ * Decides whether statistics, an evaluation or an analysis has failed, before its run counts as
+ * finished. The sites say so with their last sum, so a successful run does not wait for Python.
  */
 final class AnalysisVerdict {
   private AnalysisVerdict() {}
 
   /**
-   * Returns the cause, or null unless the run is an analysis that ends without a result.
+   * Returns the cause, or null unless the run is a program of sums that ends without a result.
    *
    * @param digest of the final model, which has been stored with the sums
    */
   static String failureOf(Run run, Scores scores, String digest) throws IOException {
-    if (!run.definition().task().equals(RunDefinition.ANALYSIS)
+    if (!run.definition().isProgramOfSums()
         || run.status().outcome() != RunStatus.State.FINISHED
         || scores.hasTotals() && !scores.hasError()) {
       return null;
@@ -29,11 +28,10 @@ final class AnalysisVerdict {
     if (!scores.hasTotals()) {
       return "the run was ended before its sums were complete: submit it again";
     }
-    // The server never runs an app's code.
-    if (!run.definition().hasApp() && PythonDecoder.decode(run, digest).isEmpty()) {
+    if (!run.definition().needsAppToDecode() && PythonDecoder.decode(run, digest).isEmpty()) {
       return PythonDecoder.errorOf(run).orElse(null);
     }
-    return "the sites have found that the analysis has no result: 'anabranch run show %d' gives the cause"
+    return "the sites have found that the run has no result: 'anabranch run show %d' gives the cause"
         .formatted(run.id());
   }
 }

@@ -83,10 +83,10 @@ class OlderRunsTest {
 
   @ParameterizedTest
   @CsvSource({
-    "statistics, layout, 3, true",
-    "statistics, layout, 4, false",
-    "analysis, version, 4, true",
-    "analysis, version, 5, false"
+    "statistics, layout, 4, true",
+    "statistics, layout, 5, false",
+    "analysis, version, 5, true",
+    "analysis, version, 6, false"
   })
   void onlyOpenQuestionsOfEarlierReleasesAreSuspended(
       String task, String key, int number, boolean isOlder) throws IOException {

@@ -19,6 +19,8 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 class AnalysisVerdictTest {
   private static final String LAST = "\"anabranch.last-round\": 1";
@@ -30,7 +32,11 @@ class AnalysisVerdictTest {
    * @param code the empty text for an analysis without an app
    */
   private Run ending(String code) throws IOException {
-    Map<String, Object> fields = Map.of("task", "analysis", "code", TestRuns.sha256(code));
+    return ending("analysis", code);
+  }
+
+  private Run ending(String task, String code) throws IOException {
+    Map<String, Object> fields = Map.of("task", task, "code", TestRuns.sha256(code));
     return TestRuns.after(
         TestRuns.store(new RunStore(folder), 1, List.of("east"), fields),
         new RunEvent.Enqueued(),
@@ -55,9 +61,11 @@ class AnalysisVerdictTest {
     assertThat(archived(ending(""), LAST).phase()).isEqualTo(Phase.FINISHED);
   }
 
-  @Test
-  void errorEndsTheRunForGoodAndItsSitesStillSeeTheEnd() throws IOException {
-    Run run = ending("");
+  @ParameterizedTest
+  @CsvSource({"analysis, ''", "statistics, ''", "evaluation, ''", "evaluation, code"})
+  void errorEndsTheRunForGoodAndItsSitesStillSeeTheEnd(String task, String code)
+      throws IOException {
+    Run run = ending(task, code);
     Documents.write(run.result(), Map.of("error", "dose has another unit at one site"));
     RunStatus status = archived(run, FAILED);
 
