@@ -3,11 +3,12 @@
 
 import concurrent.futures
 import re
+import shutil
 
 import pytest
 from site_service import until
 from test_privacy import plan
-from test_site_permissions import FITTED, LISTS, hospital, supervised  # noqa: F401
+from test_site_permissions import FITTED, FIXTURES, LISTS, hospital, supervised  # noqa: F401
 from test_site_rules import glm, query
 
 from anabranch import AnabranchError
@@ -210,3 +211,10 @@ def test_the_roll_call_decides_with_the_sites_that_have_rows(asked):
 def test_a_site_that_stays_empty_asks_nobody(asked):
     for others in "abc", "abc", "ab":
         assert asked.ask(others) == RUNNING and asked.roll_call(["me", "a", "b"])
+
+
+def test_stored_sets_of_sites_and_approvals_open(asked):
+    shutil.copytree(FIXTURES / "site-sets-1/site-state", asked.folder.path, dirs_exist_ok=True)
+    assert asked.ask("ab", "training", masked=False) == RUNNING
+    assert asked.ask("abc") == RUNNING
+    assert asked.ask("ab").detail.endswith("the totals of c")

@@ -5,7 +5,7 @@ import numpy as np
 import pytest
 from consortium import consenting, table_of, write_app
 
-from anabranch import AnabranchError
+from anabranch import AnabranchError, AnabranchWarning
 from anabranch._simulation import app as simulation
 
 SITES = "east", "north", "west"
@@ -20,6 +20,7 @@ def sites_of(folder, consenting_sites=()):
     return [folder / site for site in SITES]
 
 
+@pytest.mark.filterwarnings("error")
 @pytest.mark.parametrize("count, settings, kind, why", [
     (3, {}, "masked", None), (3, {"privacy.preset": "safer"}, None, None),
     (2, {}, None, "has fewer than three sites"), (3, {"protection.kind": "plain"}, "plain", "is not masked"),
@@ -28,7 +29,10 @@ def test_only_a_masked_simulation_needs_no_consent(tmp_path, monkeypatch, count,
     monkeypatch.setattr(simulation, "simulate", lambda *_, settings, **more: settings)
     app, sites = write_app(tmp_path / "app"), sites_of(tmp_path, ["east"])[:count]
     if why:
-        with pytest.raises(AnabranchError, match=f"^north.*need the site's consent, because it {why}"):
+        with pytest.warns(AnabranchWarning, match=f"would wait until north.* approved it, because it {why}"):
+            simulation.simulate_app(app, sites, settings)
+        (sites[0] / "site.yaml").write_text("data: {table: table.npy}\nprivacy: {protection: masked}\n")
+        with pytest.raises(AnabranchError, match="east: the site requires protection.kind=masked"):
             simulation.simulate_app(app, sites, settings)
         sites_of(tmp_path, SITES)
     assert simulation.simulate_app(app, sites, settings).get("protection.kind") == kind
@@ -37,7 +41,7 @@ def test_only_a_masked_simulation_needs_no_consent(tmp_path, monkeypatch, count,
 @pytest.mark.full
 def test_settings_that_masks_exclude_need_consent(tmp_path):
     app, robust = write_app(tmp_path / "app"), {"aggregation.rule": "median", "round.limit": 1}
-    with pytest.raises(AnabranchError, match="aggregation.rule.*north, west: .*consent"):
-        simulation.simulate_app(app, sites_of(tmp_path, ["east"]), robust)
+    with pytest.warns(AnabranchWarning, match="until north, west approved it.*aggregation.rule"):
+        results = simulation.simulate_app(app, sites_of(tmp_path, ["east"]), robust)
 
-    assert simulation.simulate_app(app, sites_of(tmp_path, SITES), robust)["east"].counted == 1
+    assert results["east"].counted == 1

@@ -185,8 +185,8 @@ class Runs:
             numeric: The names of numeric columns. To choose their histograms, pass a dict with `(low, high)`,
                 `(low, high, bins)` or None for each column.
             categories: A dict with the values to count in each categorical column.
-            settings: Keys of federation.yaml. With `{"protection.kind": "masked"}`, the server learns only
-                the totals.
+            settings: Keys of federation.yaml. Three or more sites are masked by default, so the server
+                learns only the totals.
             sites: The names of the sites that take part. The default is all that train.
             name: A name by which to recognize the run, of up to 100 characters.
             tags: Up to 20 tags, as a dict whose values become text.
@@ -217,8 +217,8 @@ class Runs:
         Args:
             analysis: A dict, or the path of a YAML file; see docs/analyses.md.
             app: For the kind "app", the folder of the app that defines `analyze`.
-            settings: Keys of federation.yaml. With `{"protection.kind": "masked"}`, the server learns only
-                the sums over all sites.
+            settings: Keys of federation.yaml. Three or more sites are masked by default, so the server
+                learns only the sums over all sites.
             sites: The names of the sites that take part. The default is all that train.
             name: A name by which to recognize the run, of up to 100 characters.
             tags: Up to 20 tags, as a dict whose values become text.

@@ -15,7 +15,6 @@ from anabranch._base.shareable import RefusalError
 from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
 from anabranch._protocol.privacy._schemes import BETWEEN_SITES, KEY
 from anabranch._protocol.privacy.floor import PrivacyFloor
-from anabranch._simulation.rehearsal import at_each
 from anabranch._simulation.server.jvm_process import InvalidSettingsError
 from anabranch._simulation.training.simulated_sites import _TestsBySite
 from anabranch._site.policy.permissions import TRAINING
@@ -45,20 +44,17 @@ def simulate_app(app: str | os.PathLike[str], sites: Sequence[str | os.PathLike[
         except InvalidSettingsError as problem:
             if KEY in values:
                 raise
-            obstacle = f"{problem}. Correct that, unless the run is to have no masks. In that case, "
-
-    def require_consent(config: SiteConfig) -> None:
-        """Nobody can approve a simulated run, so only site.yaml can consent to it."""
-        consent = consent_of(config, Use(TRAINING), protection or "plain", len(configs))
-        if consent.is_missing:
-            raise RefusalError(f"a real run would need the site's consent, because {consent.why}",
-                               "to simulate it, set privacy.protection: plain and privacy.allow_site_totals: "
-                               f"true in the {FILE} of these sites")
-
-    try:
-        at_each(configs, require_consent)
-    except RefusalError as refusal:
-        raise RefusalError(obstacle + refusal.cause, refusal.remedy) from None
+            obstacle = f". The obstacle to masks is: {problem}"
+    protection = protection or "plain"
+    if protection != "masked" and (strict := [name for name, config in configs.items()
+                                              if config.protection == "masked"]):
+        raise RefusalError(f"{', '.join(strict)}: the site requires protection.kind=masked{obstacle}",
+                           "simulate at least three sites with masks", "floor")
+    consents = {name: consent_of(config, Use(TRAINING), protection, len(configs))
+                for name, config in configs.items()}
+    if waiting := [name for name, consent in consents.items() if consent.is_missing]:
+        warnings.warn(f"the real run would wait until {', '.join(waiting)} approved it, because "
+                      f"{consents[waiting[0]].why}{obstacle}", AnabranchWarning, stacklevel=2)
     return simulate_with(folder, sites, values, statistics)
 
 
