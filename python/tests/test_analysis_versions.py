@@ -7,11 +7,14 @@ import tarfile
 
 import numpy as np
 import pytest
-from analysis_sites import CATEGORIES, fitted, tables
+from analysis_sites import CATEGORIES, tables
 
 import anabranch
 from anabranch import AnabranchError
+from anabranch._questions.analyses import versions
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.design import regressors
+from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.totals.prepared_query import read_query
 from anabranch._researcher.results import result_of
 from anabranch._researcher.run import read_run
@@ -23,17 +26,19 @@ POWERS = GLM | {"terms": ["age:age", "age:sex"]}
 
 
 def test_a_newer_version_is_refused():
-    with pytest.raises(AnabranchError, match="has version 6, and this release knows versions up to 5"):
-        Analysis.read(GLM | {"version": 6})
+    with pytest.raises(AnabranchError, match="has version 7, and this release knows versions up to 6"):
+        Analysis.read(GLM | {"version": 7})
 
 
 def test_a_model_predicts_with_the_coding_that_it_was_fitted_with():
-    first, second = (fitted(SITES, POWERS | {"version": version}) for version in (1, 2))
-    assert (len(first.params), len(second.params)) == (3, 4)
-    assert "codes these products differently" in first.notes[0] and not second.notes
+    first, second = (Analysis.read(POWERS | {"version": version}) for version in (1, 2))
+    assert (len(regressors(first)), len(regressors(second))) == (2, 3)
+    assert "codes these products differently" in versions.notes(first)[0] and not versions.notes(second)
+    params = [0.5, 1e-4, -0.01]
     rows = SITES["county"].dropna()
     margin = np.column_stack([np.ones(len(rows)), rows["age"] ** 2, rows["age"] * (rows["sex"] == "M")])
-    np.testing.assert_allclose(first.predict(rows), 1 / (1 + np.exp(-margin @ first.params)))
+    np.testing.assert_allclose(FittedModel.of(first, {"params": params}).predict(rows).values,
+                               1 / (1 + np.exp(-margin @ params)))
 
 
 @pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")

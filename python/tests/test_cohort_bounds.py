@@ -9,14 +9,13 @@ from fractions import Fraction
 
 import numpy as np
 import pytest
-from analysis_sites import pd
+from analysis_sites import pd, statistics_of
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.prediction import FittedModel
-from anabranch._questions.totals.prepared_query import query_of
-from anabranch._questions.totals.statistics import SiteStatistics
+from anabranch._questions.disclosure.limits import NO_LIMITS
 
 ROWS = 150
 COMPARISONS = {"min": operator.ge, "above": operator.gt, "max": operator.le, "below": operator.lt}
@@ -101,8 +100,8 @@ def test_histograms_and_predictions_see_the_exact_value():
     before = np.arange(40, 140)
     table = pd.DataFrame({"before": before / 10, "after": (before + 7) / 10})
     derive = {"change": {"difference": ["after", "before"]}}
-    query = query_of("train", {"change": (0, 1.4, 2)}, None, derive, None)
-    assert SiteStatistics(table, query)([])["change: histogram"] == [0, 0, 100, 0]
+    change, = statistics_of({"a": table}, {"change": (0, 1.4, 2)}, limits=NO_LIMITS, derive=derive)["columns"]
+    assert change["counts"] == [0, 100]
     model = FittedModel.of(Analysis.of({
         "kind": "glm", "family": "gaussian", "outcome": "cost", "terms": ["band"],
         "derive": derive | {"band": {"cut": "change", "at": 0.7}}, "where": {"change": {"max": 0.7}}}),

@@ -12,8 +12,9 @@ from anabranch._commands.totals_options import read_cohort
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.prediction import FittedModel
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.statistics import Statistics
 from anabranch._questions.totals.prepared_query import query_of, read_query
-from anabranch._questions.totals.statistics import SiteStatistics
 from anabranch._tables.tables import TableError
 
 formulas = pytest.importorskip("statsmodels.formula.api")
@@ -38,7 +39,7 @@ def in_analysis(table, keys):
 
 def in_statistics(table, keys):
     query = query_of("train", "fev", keys.get("categories"), keys.get("derive"), keys.get("where"))
-    return SiteStatistics(table, read_query(dataclasses.asdict(query)))([])["rows"][0]
+    return Statistics(table, read_query(dataclasses.asdict(query)), Limits()).rows
 
 
 def model_of(keys):

@@ -13,13 +13,14 @@ from analysis_sites import pd
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses import kinds
-from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.given import read_analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import FIXED_BYTES, read_rows
+from anabranch._questions.disclosure import row_sets
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.statistics import Statistics
 from anabranch._questions.totals.prepared_query import query_of
-from anabranch._questions.totals.statistics import SiteStatistics
-from anabranch._questions.totals.subsets import SubsetRule
 from anabranch._site.policy.site_rules import ANALYSIS, Use
 from anabranch._tables.preparation import Preparation
 
@@ -60,8 +61,9 @@ def readers(derive, where, analyses):
         yield (lambda table, analysis=analysis: kinds.rows_of(table, analysis)), kinds.memory_of(analysis)
     model = FittedModel.of(Analysis.of(GLM | {"derive": derive, "where": where}), {"params": [0., 1, 1]})
     yield model.rows, None
-    yield lambda table: SiteStatistics(table, query_of("train", "log_dose", None, derive, where)), None
-    yield lambda table: SubsetRule(table, Preparation.of(derive, where), ["died"], None).check(), None
+    yield lambda table: Statistics(table, query_of("train", "log_dose", None, derive, where), Limits()), None
+    yield lambda table: row_sets.Conditions(table).load(row_sets.conditions_of(Preparation.of(derive,
+                                                                                              where))), None
 
 
 @pytest.mark.slow
@@ -155,7 +157,7 @@ def test_an_oversized_analysis_is_refused_early(keys, message):
 
 def test_a_site_parses_each_input_once():
     for count in 1, 2:  # the second is beyond the limit
-        given = GLM | {"terms": list(sums_of(count)), "derive": sums_of(count), "version": 5}
+        given = GLM | {"terms": list(sums_of(count)), "derive": sums_of(count), "version": VERSION}
         with contextlib.suppress(AnabranchError):
             Use.of(ANALYSIS, given, False)
         outcome = pytest.raises(AnabranchError, match="1,000") if count > 1 else contextlib.nullcontext()

@@ -1,12 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """`derive` and `where`, compared with pandas and statsmodels on the pooled rows."""
 
-import dataclasses
 import pathlib
 
 import numpy as np
 import pytest
-from analysis_sites import CATEGORIES, added, fitted, pd, tables
+from analysis_sites import CATEGORIES, added, fitted, pd, statistics_of, tables
 
 from anabranch import AnabranchError, AnabranchWarning, PrivacyFloor
 from anabranch._questions.analyses import kinds, scoring
@@ -15,11 +14,10 @@ from anabranch._questions.analyses.given import read_analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.site import analysis_site
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._questions.statistics import Statistics
 from anabranch._questions.totals import layout_sums
-from anabranch._questions.totals.prepared_query import query_of, read_query
+from anabranch._questions.totals.prepared_query import query_of
 from anabranch._questions.totals.program import Request
-from anabranch._questions.totals.statistics import SiteStatistics, layout_of
-from anabranch._questions.totals.summary import summarize
 from anabranch._tables.table_format import declared
 
 formulas, sm = pytest.importorskip("statsmodels.formula.api"), pytest.importorskip("statsmodels.api")
@@ -128,8 +126,9 @@ def test_a_narrow_float_is_on_the_side_of_a_bound_that_its_text_is(tmp_path, dty
             given = {"kind": "app", "columns": ["id", "band", "x"], "derive": derive}
             assert (kinds.rows_of(source, Analysis.of(given | {"where": {"x": {key: bound}}})).digest() ==
                     kinds.rows_of(exact, Analysis.of(given | {"where": {"x": {key: str(bound)}}})).digest())
-    query = query_of("train", [], None, {"band": {"cut": "x", "at": np.float32([1.2, 1.3])}}, None)
-    assert SiteStatistics(source, query)([])["band: categories"] == [11, 1, 28, 0]
+    band, = statistics_of({"a": source}, limits=NO_LIMITS,
+                          derive={"band": {"cut": "x", "at": np.float32([1.2, 1.3])}})["columns"]
+    assert list(band["categories"].values()) == [11, 1, 28]
     model = FittedModel.of(Analysis.of({
         "kind": "glm", "family": "gaussian", "outcome": "id", "terms": ["band"],
         "derive": {"band": {"cut": "x", "at": 1.9}}, "where": {"x": {"min": 1.3}}}), {"params": [1., 1]})
@@ -186,7 +185,7 @@ def test_a_row_of_totals_is_found_although_where_excludes_some_of_its_rows(tmp_p
     model = FittedModel.of(analysis, {"params": [0, 1]})
     file.write_text(f"{rows}Total,{total}\n")
     with declared({str(file): {"missing": ["-99"]}}):
-        for read in (lambda: SiteStatistics(file, query_of("train", "cost", None, None, where)),
+        for read in (lambda: Statistics(file, query_of("train", "cost", None, None, where), Limits()),
                      lambda: kinds.rows_of(file, analysis), lambda: model.rows(file)):
             with pytest.raises(AnabranchError, match="row of totals.*line 43"):
                 read()
@@ -277,13 +276,8 @@ def test_every_kind_equals_itself_on_prepared_tables(own):
 
 def test_statistics_describe_the_subset():
     sites = with_dates(7)
-    query = read_query(dataclasses.asdict(query_of("train", ["stay", "log_cost"], WARDS, DERIVE, WHERE)))
-    each, totals = [SiteStatistics(rows, query) for rows in sites.values()], []
-    while not layout_of(query).is_complete(totals):
-        own = [site(totals) for site in each]
-        totals.append({name: list(map(sum, zip(*(one[name] for one in own), strict=True)))
-                       for name in own[0]})
-    result, rows = summarize(query, totals, [list(sites)] * len(totals)), by_pandas(pooled(sites))
+    result = statistics_of(sites, ["stay", "log_cost"], WARDS, derive=DERIVE, where=WHERE)
+    rows = by_pandas(pooled(sites))
     stay, log_cost, _, band, _ = result["columns"]
 
     assert (stay["50%"], log_cost["mean"]) == (rows.stay.median(), pytest.approx(rows.log_cost.mean()))
@@ -340,8 +334,6 @@ def test_a_site_without_selected_rows_applies_min_rows_to_its_table():
     analysis_site(analysis, kinds.rows_of(rows, analysis), Limits(), 40)
     with pytest.raises(AnabranchError, match="fewer than 41 rows"):
         analysis_site(analysis, kinds.rows_of(rows, analysis), Limits(), 41)
-    query = query_of("train", "cost", None, None, where)
-    assert [SiteStatistics(rows, query, least)([])["flow"][0] for least in (40, 41)] == [40, 0]
 
 
 def test_a_value_that_no_site_has_gets_a_warning_if_its_column_differs_by_site():

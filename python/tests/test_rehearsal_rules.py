@@ -1,19 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """Simulations of analyses and statistics under the rules of each site's site.yaml, or under the defaults."""
 
-import warnings
 
 import pytest
-from analysis_sites import CATEGORIES, fitted, pd, tables
+from analysis_sites import CATEGORIES, fitted, pd, statistics_of, tables
 from consortium import Consortium
 from manual import example, run
-from test_statistics import averaged
+from table_study import confirm_keys
 
 import anabranch
 from anabranch import AnabranchError, AnabranchWarning
 from anabranch._base.shareable import RefusalError
+from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.disclosure.answered_rows import FILE, AnsweredRows
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
-from anabranch._questions.totals.statistics import layout_of
+from anabranch._simulation.rehearsal import sites_of
 
 SITES = tables(41, {"clinic": 60, "county": 140, "regional": 300})
 SITES["clinic"] = SITES["county"].sample(60, random_state=1).assign(ward=["burns"] * 2 + ["medical"] * 58)
@@ -51,11 +52,11 @@ def configs(folder, **rules):
     (permission("2999-01-01"), CURVES, {"researcher": "ada"}, "covers the kind kaplan-meier"),
     (OPT_IN, GLM, {"masked": False}, "fewer than 5 .*without protection.kind=masked"),
     (OPT_IN + "privacy: {min_cell: 3}", GLM, {}, "fewer than 3 .*privacy.min_cell"),
-    (OPT_IN + "privacy: {min_pooled_cell: 50}", CURVES, {"masked": False}, "fewer than 50"),
     (OPT_IN + "privacy: {min_rows: 61}", GLM, {}, "fewer than 61 rows"),
     (OPT_IN + "privacy: {protection: masked}", CURVES, {"masked": False}, "requires protection.kind=masked"),
     (OPT_IN + "privacy: {noise: job}", GLM, {}, "requires noise"),
     (OPT_IN + "privacy: {max_tree_depth: 3}", TREES, {}, "max_depth exceeds 3")])
+@pytest.mark.filterwarnings("ignore:the real run would wait")
 def test_an_analysis_is_refused_as_the_site_would(rules, analysis, options, message, tmp_path):
     with pytest.raises(RefusalError, match=f"^clinic.*: .*{message}"):
         anabranch.simulate_analysis(configs(tmp_path, clinic=rules), analysis, **{"masked": True} | options)
@@ -64,7 +65,7 @@ def test_an_analysis_is_refused_as_the_site_would(rules, analysis, options, mess
 @pytest.mark.parametrize("rules, options, message", [
     ("", {}, "statistics.train in site.yaml lacks age"), (OPT_IN, {"dataset": "test"}, "statistics.test in"),
     (permission("2020-01-01"), {}, "has ended"), (permission("2999-01-01"), {"researcher": "bo"}, "for bo"),
-    (OPT_IN + "privacy: {protection: masked}", {}, "requires protection.kind=masked"),
+    (OPT_IN + "privacy: {protection: masked}", {"masked": False}, "requires protection.kind=masked"),
     (OPT_IN + "privacy: {noise: job}", {}, "requires noise")])
 def test_statistics_are_refused_as_the_site_would(rules, options, message, tmp_path):
     with pytest.raises(RefusalError, match=f"^clinic.*: .*{message}"):
@@ -90,38 +91,42 @@ def test_other_obstacles_are_errors_that_name_the_site(tmp_path):
             simulate([sites["clinic"], sites["regional"]], question, masked=True)
 
 
+def test_it_says_who_would_have_to_approve_an_unmasked_run(tmp_path):
+    sites = configs(tmp_path, county=OPT_IN + "privacy: {protection: plain, allow_site_totals: true}")
+    question = Analysis.of(GLM).run_input()
+    with pytest.warns(AnabranchWarning,
+                      match="would wait until clinic, regional approved it, because it is not"):
+        assert all(each.limits.shows_own
+                   for each in sites_of(sites, "analysis", question, False, None).values())
+    assert [(each.limits.is_masked, each.limits.shows_own)
+            for each in sites_of(sites, "analysis", question, None, None).values()] == [
+        (True, False), (True, True), (True, False)]
+
+
 @pytest.mark.slow
-def test_curves_are_grouped_by_the_sites_that_ask_for_it_and_read_in_their_format(tmp_path):
-    sites = configs(tmp_path, clinic=OPT_IN + "privacy: {min_cell: 5}\n"
-                                              "tables: {train: {rename: {Tage: days}, missing: [-1]}}")
-    own = SITES["clinic"].assign(days=lambda rows: rows["days"].mask(rows.index % 7 == 0))
-    own.fillna({"days": -1}).rename(columns={"days": "Tage"}).to_csv(tmp_path / "clinic/rows.csv")
+@pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")
+def test_the_rule_applies_with_each_sites_limits_format_and_earlier_answers(tmp_path):
+    sites = configs(tmp_path, clinic=OPT_IN + "privacy: {min_pooled_cell: 8}\nwhere: {train: [age]}",
+                    county=OPT_IN + "where: {train: [age]}",
+                    regional=OPT_IN + "where: {train: [age]}\ntables: {train: {rename: {Tage: days}}}")
+    SITES["regional"].rename(columns={"days": "Tage"}).to_csv(tmp_path / "regional/rows.csv")
+    limits, wards = dict.fromkeys(SITES, Limits()) | {"clinic": Limits(min_pooled=8)}, {"ward": GLM["categories"]["ward"]}
+    found = anabranch.simulate_statistics(sites, ["days"], wards)
+    days, ward = statistics_of(SITES, ["days"], wards, limits)["columns"]
+    assert found.loc["days", "counts"] == days["counts"] and min(days["counts"]) >= 8
+    assert found.loc["ward", "categories"] == ward["categories"] and ward["categories"]["burns"] is None
 
-    with pytest.warns(AnabranchWarning) as caught:
-        found = anabranch.simulate_analysis(sites | {"county": SITES["county"]}, CURVES)
-    limits = dict.fromkeys(SITES, Limits()) | {"clinic": Limits(5)}
-    assert found._fit == fitted(SITES | {"clinic": own}, CURVES, limits)._fit
-    assert found.grouped_sites == ["clinic"] and str(caught[0].message).startswith("clinic grouped adjacent")
-
-
-def sum_in_this_process(sites, query, settings):
-    return averaged(layout_of(query), list(sites.values()))
-
-
-@pytest.mark.parametrize("has_server", [False, pytest.param(True, marks=pytest.mark.full)])
-def test_statistics_are_limited_and_read_as_the_sites_would(has_server, tmp_path, monkeypatch):
-    if not has_server:
-        monkeypatch.setattr("anabranch._simulation.statistics.sum_over", sum_in_this_process)
-    sites = configs(tmp_path, clinic=OPT_IN + "privacy: {min_rows: 100}",
-                    county=OPT_IN + "privacy: {min_pooled_cell: 5}",
-                    regional=OPT_IN + "tables: {train: {rename: {Alter: age}}}")
-    own = SITES["regional"].assign(age=SITES["regional"]["age"] + SITES["regional"]["tiny"] * 1e10)
-    own.rename(columns={"age": "Alter"}).to_csv(tmp_path / "regional/rows.csv")
-    with pytest.warns(AnabranchWarning) as caught:
-        found = anabranch.simulate_statistics(sites, ["age"], masked=True).loc["age"]
-    assert (found["withheld"], found["grouped"]) == (["clinic"], ["county"])
-    assert found["mean"] == pytest.approx(pd.concat([own, SITES["county"]])["age"].mean(), abs=0.2)
-    assert "secure aggregation would not hide" in str(caught[-1].message)
+    ages = pd.concat(SITES.values())["age"]
+    low = next(each for each in range(30, 60) if 0 < (ages == each).sum() < 8 <= (ages < each).sum())
+    memories = {}
+    for name in SITES:
+        (tmp_path / name / "site-state").mkdir()
+        memories[name] = AnsweredRows(tmp_path / name / "rows.csv", "train",
+                                      tmp_path / name / "site-state" / FILE)
+    statistics_of(SITES, ["age"], limits=limits, where={"age": {"min": low}}, memories=memories)
+    before = (tmp_path / "county/site-state" / FILE).read_bytes()
+    rows = anabranch.simulate_statistics(sites, ["age"], where={"age": {"above": low}}).attrs["rows"]
+    assert 8 <= (ages > low).sum() - rows <= 16 and (tmp_path / "county/site-state" / FILE).read_bytes() == before
 
 
 @pytest.mark.full
@@ -137,24 +142,10 @@ def test_the_manuals_rehearsal_runs_under_a_named_permission(tmp_path, monkeypat
 
 
 @pytest.mark.slow
-def test_without_site_yaml_the_result_stays_and_warns_of_a_sites_own_rows():
-    with pytest.warns(AnabranchWarning, match="default settings would refuse.*clinic: .*kind=masked"):
+def test_without_site_yaml_the_result_is_exact_and_warns_of_a_refusal():
+    with pytest.warns(AnabranchWarning, match="default settings would refuse.*ward"):
         found = anabranch.simulate_analysis(SITES, GLM)
-    assert found._fit == fitted(SITES, GLM, NO_LIMITS)._fit
-
-
-@pytest.mark.full
-def test_so_it_does_for_the_pooled_rows_and_only_then(tmp_path):
-    sites = {name: rows.assign(sex=["F"] * 6 + ["M"] * (len(rows) - 6)) for name, rows in SITES.items()}
-    with pytest.warns(AnabranchWarning, match="would refuse.*fewer than 20 complete rows at all sites"):
-        found = anabranch.simulate_analysis(sites, CURVES, masked=True)
-    assert found._fit == fitted(sites, CURVES, NO_LIMITS)._fit
-    with pytest.raises(RefusalError, match="^county: .*fewer than 300 complete rows at all sites"):
-        anabranch.simulate_analysis(configs(tmp_path, county=OPT_IN + "privacy: {min_pooled_cell: 300}"),
-                                    CURVES, masked=True)
-    with warnings.catch_warnings():
-        warnings.simplefilter("error", AnabranchWarning)
-        anabranch.simulate_analysis(SITES, GLM, masked=True)
+    assert found.params.equals(fitted(SITES, GLM, NO_LIMITS).params)
 
 
 @pytest.mark.full
@@ -162,31 +153,19 @@ def test_so_it_does_for_the_pooled_rows_and_only_then(tmp_path):
 def test_standing_sites_give_the_rehearsals_result_and_refusal(tmp_path):
     with Consortium(tmp_path) as study:
         study.serve()
-        for site, rules in ("clinic", "privacy: {min_cell: 5}\n"), ("regional", ""):
+        for site in SITES:
             study.invite(site)
             SITES[site].to_csv(study.home(site) / "rows.csv", index=False)
-            study.start_site(site, f"  train: rows.csv\n{OPT_IN}{rules}")
-        sites = {site: study.home(site) / "site.yaml" for site in ("clinic", "regional")}
+            study.start_site(site, f"  train: rows.csv\n{OPT_IN}privacy: {{}}\n")
+        sites = {site: study.home(site) / "site.yaml" for site in SITES}
 
-        real = study.runs.analysis(study.runs.submit_analysis(CURVES))
-        rehearsed = anabranch.simulate_analysis(sites, CURVES)
-        assert real.grouped_sites == ["clinic"] and real.summary() == rehearsed.summary()
-        assert real.table.equals(rehearsed.table)
+        run = study.runs.submit_analysis(CURVES)
+        confirm_keys(study, SITES)
+        real, rehearsed = study.runs.analysis(run), anabranch.simulate_analysis(sites, CURVES)
+        assert real.summary() == rehearsed.summary() and real.table.equals(rehearsed.table)
 
         refused = study.runs.submit_analysis(GLM)
-        with pytest.raises(RefusalError, match="^clinic: ") as refusal:
+        with pytest.raises(RefusalError) as refusal:
             anabranch.simulate_analysis(sites, GLM)
-        cause = refusal.value.cause.removeprefix("clinic: ")
-        study.until(lambda: cause in str(study.runs.show(refused).sites["clinic"]))
-
-
-@pytest.mark.parametrize("question, cause", [
-    ({"numeric": ["dose"], "where": {"age": {"min": 18}}}, "fewer than 5"),
-    ({"numeric": ["rate"], "derive": {"rate": {"ratio": ["age", "dose"]}}}, "outweigh all others")])
-def test_simulated_statistics_warn_if_a_default_site_would_refuse(monkeypatch, question, cause):
-    rows = pd.DataFrame({"age": [17, *range(20, 90)], "dose": [1e-6, *[1, 2] * 35]})
-    # Before a server starts.
-    monkeypatch.setattr("anabranch._simulation.statistics.sum_over", lambda *_: 1 / 0)
-    with (pytest.warns(AnabranchWarning, match=f"default settings would refuse.*{cause}"),
-          pytest.raises(ZeroDivisionError)):
-        anabranch.simulate_statistics({"clinic": rows}, **question)
+        cause = refusal.value.cause.partition(": ")[2]
+        study.until(lambda: cause in str(study.runs.show(refused).sites))

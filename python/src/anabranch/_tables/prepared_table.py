@@ -151,6 +151,7 @@ class PreparedTable(Table):
 
     scored: for a table that is scored. It receives the rows to leave out, and all rows are kept
     excluded: the rows that each criterion has excluded, of those that meet the earlier ones
+    selected: a bit for each row of the whole table, from the lowest
     listed: for each value in the lists of the criteria, the rows that have it. It is infinite unless the
         column differs by site, because the checks of the lists make the number needless
     """
@@ -167,7 +168,7 @@ class PreparedTable(Table):
         self.separator, self.encoding = base.separator, base.encoding
         self.excluded: list[int] = []
         self.listed: list[float] = []
-        self._selected: list[tuple[int, Array]] = []  # the rows of each chunk, and a bit for each
+        self.selected = 0
 
     @property
     def whole(self) -> Table:
@@ -183,19 +184,16 @@ class PreparedTable(Table):
     def filled_rows(self) -> list[bool]:
         return self._base.filled_rows()
 
-    def selected(self) -> Array:
-        """A flag for each row of the whole table that has been read."""
-        return np.concatenate([np.zeros(0, np.uint8),
-                               *(np.unpackbits(bits, count=rows) for rows, bits in self._selected)])
-
     def locate(self, row: int) -> str:
-        return self._base.locate(int(np.flatnonzero(self.selected())[row]))
+        packed = np.frombuffer(self.selected.to_bytes(self.selected.bit_length() // 8 + 1, "little"),
+                               np.uint8)
+        return self._base.locate(int(np.flatnonzero(np.unpackbits(packed, bitorder="little"))[row]))
 
     def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
         preparation, names = self._preparation, [self._names[place] for place in places]
         wanted = [Source(name, NUMBER if name in preparation.derived else CELLS) for name in names]
         criteria, first_row = preparation.criteria, 0
-        self.excluded, self._selected = [0] * len(criteria), []
+        self.excluded, self.selected = [0] * len(criteria), 0
         leaves = list(preparation.leaves([*wanted, *(each.source for each in criteria)]))
         # A few new rows cannot be expected to have every listed value.
         unverified = [each for each in preparation.unverified if each in leaves and not self._scored]
@@ -212,9 +210,10 @@ class PreparedTable(Table):
                 self._reject(kept & ~meets, first_row, f"{OUTSIDE} {criteria[index]}")
                 kept &= meets
             self._require_defined([*names, *preparation.selecting], values, kept, first_row)
-            first_row += len(kept)
             kept |= self._scored is not None
-            self._selected.append((len(kept), np.packbits(kept)))
+            self.selected |= int.from_bytes(np.packbits(kept, bitorder="little").tobytes(),
+                                            "little") << first_row
+            first_row += len(kept)
             if kept.any():
                 yield [self._cells(each.name, values(each), kept) for each in wanted]
         for source in unverified:

@@ -70,7 +70,7 @@ def rows_of(source: Any, analysis: Analysis, max_memory: int | None = None, memo
     rows = read_rows(source, analysis, [*analysis.columns, *inputs_of(analysis)],
                      selection.required_of(analysis),
                      memory_of(analysis), max_memory)
-    rows = dataclasses.replace(rows, memory=memory or rows.memory)
+    rows = dataclasses.replace(rows, memory=memory or AnsweredRows(source))
     selection.cohort_of(analysis, rows).read_earlier()
     return unit_check.measured(source, analysis, rows)
 

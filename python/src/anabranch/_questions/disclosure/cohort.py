@@ -48,6 +48,20 @@ class Cohort:
     def read_earlier(self) -> None:
         """Finds the rows of the earlier answers now, so that a fault comes before other sites wait."""
         self.memory.about(self.preparation.sources(self.columns))
+        self.taken_as_answered()
+
+    def taken_as_answered(self) -> list[int]:
+        """The sets that a study is likely to ask about too, such as the whole table.
+
+        A criterion that a value is known counts like a column that a model needs. So the restricted one of
+        two nested models gets the rows of the full one.
+        """
+        others = Preparation(self.preparation.derived, [each for each in self.preparation.criteria
+                                                        if each.fields != {"missing": False}])
+        if len(others.criteria) == len(self.preparation.criteria):
+            return [self.every, self.eligible]
+        self.memory.conditions.load(conditions := row_sets.conditions_of(others))
+        return [self.every, self.eligible, self.memory.conditions.meeting(conditions, self.every)]
 
 
 class Groups(NamedTuple):
@@ -149,7 +163,7 @@ class _Turn:
     def rows(self) -> Program[tuple[Chosen, bool]]:
         """Also returns whether the eligible rows are close to an earlier set."""
         cohort, groups = self._cohort, self._divided(self._whole, self._parts)
-        found = yield from self.answers.apart(self._whole, groups, [cohort.every, cohort.eligible], (),
+        found = yield from self.answers.apart(self._whole, groups, cohort.taken_as_answered(), (),
                                               self._eligible if cohort.preparation.criteria else None)
         if not (found and (yield from self._still_pass(groups, *found[:2]))):
             raise RefusalError(f"the rows differ by fewer than {self._limits.pooled} from those of an "

@@ -20,11 +20,8 @@ from anabranch._tables.preparation import Evaluator, Preparation
 from anabranch._tables.prepared_table import Lenient, PreparedTable, read_sources
 from anabranch._tables.tables import Table, TableError
 
+BLOCK_BYTES = 1 << 12
 NEVER = "null"  # the condition that no row meets
-
-
-def bits_of(flags: Array) -> int:
-    return int.from_bytes(np.packbits(flags, bitorder="little").tobytes(), "little")
 
 
 def flags_of(bits: int, rows: int) -> Array:
@@ -36,14 +33,18 @@ def subset(bits: int, flags: Array) -> int:
     """flags: one for each row of the set"""
     if flags.all():
         return bits
-    every = flags_of(bits, bits.bit_length())
-    every[every.copy()] = flags
-    return bits_of(every)
+    packed, used = np.frombuffer(bytearray(bits.to_bytes(-(-bits.bit_length() // 8), "little")), np.uint8), 0
+    for start in range(0, len(packed), BLOCK_BYTES):
+        block = np.unpackbits(packed[start:start + BLOCK_BYTES], bitorder="little")
+        places = np.flatnonzero(block)
+        block[places], used = flags[used:used + len(places)], used + len(places)
+        packed[start:start + BLOCK_BYTES] = np.packbits(block, bitorder="little")
+    return int.from_bytes(packed.tobytes(), "little")
 
 
 def selected_in(table: Table, rows: int) -> int:
     """The rows that meet the criteria, of a table that has been read. rows: their number"""
-    return bits_of(table.selected()) if isinstance(table, PreparedTable) else (1 << rows) - 1
+    return table.selected if isinstance(table, PreparedTable) else (1 << rows) - 1
 
 
 def condition(preparation: Preparation, column: str, fields: Document) -> str:
@@ -91,7 +92,7 @@ class Conditions:
         wanted = {text: Preparation.of(own.get("derive"), own["where"])
                   for text in set(conditions) - self._tried for own in [json.loads(text)]}
         self._tried |= wanted.keys()
-        if not wanted:
+        if not wanted or self._source is None:
             return
         table = open_table(self._source, sorted({name for each in wanted.values()
                                                  for name in each.sources(each.selecting)}))
@@ -115,7 +116,7 @@ class Conditions:
     def meeting(self, conditions: Sequence[str], every: int) -> int:
         """No row meets a condition on a column that is gone. every: the set of all rows"""
         for text in conditions:
-            every &= int.from_bytes(b"".join(self._spool.chunks(text)), "little")  # type: ignore[arg-type]
+            every &= int.from_bytes(b"".join(each.tobytes() for each in self._spool.chunks(text)), "little")
         return every
 
 
