@@ -6,7 +6,6 @@ import pytest
 from analysis_sites import CATEGORIES, fitted, pd, statistics_of, tables
 from consortium import Consortium
 from manual import example, run
-from table_study import confirm_keys
 
 import anabranch
 from anabranch import AnabranchError, AnabranchWarning
@@ -110,7 +109,7 @@ def test_the_rule_applies_with_each_sites_limits_format_and_earlier_answers(tmp_
                     county=OPT_IN + "where: {train: [age]}",
                     regional=OPT_IN + "where: {train: [age]}\ntables: {train: {rename: {Tage: days}}}")
     SITES["regional"].rename(columns={"days": "Tage"}).to_csv(tmp_path / "regional/rows.csv")
-    limits, wards = dict.fromkeys(SITES, Limits()) | {"clinic": Limits(min_pooled=8)}, {"ward": GLM["categories"]["ward"]}
+    limits, wards = dict.fromkeys(SITES, Limits()) | {"clinic": Limits(min_pooled=8)}, GLM["categories"]
     found = anabranch.simulate_statistics(sites, ["days"], wards)
     days, ward = statistics_of(SITES, ["days"], wards, limits)["columns"]
     assert found.loc["days", "counts"] == days["counts"] and min(days["counts"]) >= 8
@@ -126,7 +125,8 @@ def test_the_rule_applies_with_each_sites_limits_format_and_earlier_answers(tmp_
     statistics_of(SITES, ["age"], limits=limits, where={"age": {"min": low}}, memories=memories)
     before = (tmp_path / "county/site-state" / FILE).read_bytes()
     rows = anabranch.simulate_statistics(sites, ["age"], where={"age": {"above": low}}).attrs["rows"]
-    assert 8 <= (ages > low).sum() - rows <= 16 and (tmp_path / "county/site-state" / FILE).read_bytes() == before
+    assert 8 <= (ages > low).sum() - rows <= 16
+    assert (tmp_path / "county/site-state" / FILE).read_bytes() == before
 
 
 @pytest.mark.full
@@ -151,16 +151,16 @@ def test_without_site_yaml_the_result_is_exact_and_warns_of_a_refusal():
 @pytest.mark.full
 @pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")
 def test_standing_sites_give_the_rehearsals_result_and_refusal(tmp_path):
-    with Consortium(tmp_path) as study:
+    with Consortium(tmp_path, by_default=True) as study:
         study.serve()
         for site in SITES:
             study.invite(site)
             SITES[site].to_csv(study.home(site) / "rows.csv", index=False)
-            study.start_site(site, f"  train: rows.csv\n{OPT_IN}privacy: {{}}\n")
+            study.start_site(site, f"  train: rows.csv\n{OPT_IN}")
         sites = {site: study.home(site) / "site.yaml" for site in SITES}
 
         run = study.runs.submit_analysis(CURVES)
-        confirm_keys(study, SITES)
+        study.decide(*SITES)
         real, rehearsed = study.runs.analysis(run), anabranch.simulate_analysis(sites, CURVES)
         assert real.summary() == rehearsed.summary() and real.table.equals(rehearsed.table)
 
