@@ -54,6 +54,7 @@ nav:
   - Run a site:
       - Running a site: docs/sites.md
       - Tables: docs/tables.md
+      - The disclosure rule: docs/disclosure.md
       - What leaves a site: docs/what-leaves.md
       - Little memory: docs/memory.md
   - Run a server:
