@@ -14,6 +14,7 @@ from anabranch._questions.analyses import kinds
 from anabranch._questions.disclosure import splits
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.pooled_test import PRIME
+from anabranch._questions.totals.program import Request
 
 OPEN = Limits(shows_tree_cells=True)
 SIZES = {"a": 25, "b": 60, "c": 110, "d": 205}
@@ -87,7 +88,7 @@ def test_a_level_may_take_several_searches(monkeypatch):
     assert fitted(study(1), asked)._fit == fitted(study(1), asked, OPEN)._fit
 
 
-@pytest.mark.parametrize("scale", [1e-3, 1, 1e12])
+@pytest.mark.parametrize("scale", [1e-3, 1, 1e15])
 def test_rounding_errors_split_no_pure_node(scale):
     sites = {name: rows.assign(cost=scale * (rows["age"] > 60)) for name, rows in study().items()}
     found = fitted(sites, trees(reg_lambda=0, num_boost_round=1, max_bin=64))
@@ -130,11 +131,11 @@ def test_the_search_shows_nothing_but_the_chosen_splits(is_masked):
 
 def test_no_pad_is_used_twice():
     """The rows of the root and their counters are the same in each tree."""
-    sums = [each for about, *own in exchanged(study(), labels(max_depth=1, eta=1e-6))
+    sums = [each for about, _, *own in exchanged(study(), labels(max_depth=1, eta=1e-6))
             if about.endswith(("under a pad", "histograms under secret pads", "shuffled splits"))
             for each in own if each.any()]
     values = np.concatenate([each.astype(object) % PRIME for each in sums]).tolist()
-    assert max(map(values.count, values)) <= 2  # a sum can equal the only part of it
+    assert len(set(values)) == len(values) > 1000
 
 
 def search(limits, left):
@@ -177,6 +178,21 @@ def test_other_pads_are_detected(position, monkeypatch):
         fitted(study(), trees(num_boost_round=1))
 
 
+def test_wrong_flags_of_the_judge_are_detected_and_show_no_failing_split(monkeypatch):
+    to_first, chosen = splits._Search._to_first, []
+    monkeypatch.setattr(splits._Search, "_to_first",
+                        lambda self, flags, *more: to_first(self, flags | True, *more))
+
+    def request(about, parts, state=None):
+        chosen.append(state)
+        return Request(about, parts, state)
+
+    monkeypatch.setattr(splits, "Request", request)
+    with pytest.raises(ShareableError, match="secrets"):
+        pooled(search, np.tile(np.arange(1, 20) ** 3 << 30, (3, 1)))
+    assert chosen[-1].tolist() == [1]  # the first candidate has three rows
+
+
 def test_a_restarted_site_sends_the_same_numbers():
     steps = started(study(), trees(num_boost_round=1), Limits())
     sums = run(steps, lambda request: request.about == "blinded gains of shuffled splits")
@@ -200,7 +216,7 @@ def test_rows_are_counted_only_in_intervals_that_pass(limits, missing):
 
 @pytest.mark.parametrize("limits", [Limits(), OPEN])
 def test_a_feature_of_two_sites_is_not_used(limits):
-    sites = study()
+    sites = study(sizes=SIZES | {"e": 30})
     for name, rows in sites.items():
         rows["dose"] = rows["cost"] if name in "cd" else np.nan
     found = fitted(sites, trees(), limits)

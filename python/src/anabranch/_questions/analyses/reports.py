@@ -284,8 +284,8 @@ def _boosting(analysis: Analysis, fit: Document) -> Document:
                   [f"held-out {METRICS[analysis['objective']]}", fit["losses"][kept]]]
     table: list[Document] = [{"feature": name, "splits": count, "total_gain": gain}
                              for name, count, gain in zip(names, splits, gains, strict=True)]
-    notes = [f"the trees cannot use {', '.join(map(repr, unused))}, whose values are constant, or too rare "
-             "for the disclosure rule"] if (unused := fit.get("unused")) else []
+    notes = [f"the trees cannot use {', '.join(map(repr, unused))}, whose values are constant, too rare "
+             "for the disclosure rule, or merged with rare ones"] if (unused := fit.get("unused")) else []
     return {"title": f"Boosted trees for {analysis.modeled}", "facts": facts, "notes": notes,
             "table": sorted(table, key=lambda row: -row["total_gain"])}
 

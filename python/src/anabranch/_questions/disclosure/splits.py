@@ -162,6 +162,8 @@ class _Search(PooledTest):
         is_best = (scores >= highest[:, None] * (1 - TIE)) & (highest > 0)[:, None]
         is_best = yield from self._to_first(is_best, f"best {label}", number)
 
+        # Whatever the judge has sent, the next sums must not show a failing candidate.
+        is_best &= np.take_along_axis(passing.all(axis=1), order, 1)
         first = np.where(is_best, order, size).min(axis=1)
         total, = yield Request("the best splits", [counts((first + 1) % (size + 1) * self._is_first)])
         chosen, is_split = total - 1, total > 0
