@@ -15,13 +15,13 @@ from typing import Any
 import numpy as np
 
 import anabranch
-from anabranch._protocol.privacy import hidden, masks
 from anabranch._protocol.privacy._schemes import SCHEMES
+from anabranch._protocol.privacy.masked_parameters import AUTOMATIC, MaskedParameters
 
 SITES, VALUES, STEP = 3, 100, 2.0**-10
 PROTECTIONS: dict[str, dict[str, object]] = {
     "plain": {}, **{scheme: {"protection.kind": "masked", "protection.scheme": scheme} for scheme in SCHEMES}}
-BITS, SEGMENT, SEGMENTS = 28, 131_072, 40
+SEGMENT, SEGMENTS = 131_072, 40
 # A site adds one mask for each other site, or one for each pair of three unmasking servers.
 MASKS = {**{f"{sites} sites": sites - 1 for sites in (3, 10, 50)}, "three unmasking servers": 3}
 
@@ -43,11 +43,13 @@ def round_seconds(settings: dict[str, object], rounds: int, values: int = VALUES
 
 
 def masking_millis(count: int) -> float:
-    """The CPU time to mask and pack a million values."""
-    numbers = np.random.default_rng(0).integers(-1000, 1000, SEGMENT)
+    """The CPU time to encode and mask a million values."""
+    changes = np.random.default_rng(0).normal(0, 0.01, SEGMENT)
+    plan = {"planId": 1, "protection": {"totalWeight": SITES},
+            "grids": [{"block": 0, "maxExponent": AUTOMATIC}]}
     seeds, start = [os.urandom(32) for _ in range(count)], time.process_time()
     for segment in range(SEGMENTS):
-        hidden.pack(masks.masked(numbers, seeds, BITS, 1, segment), BITS)
+        MaskedParameters(plan, {"index": segment, "block": 0, "length": SEGMENT}).encode(changes, 1, seeds)
     return 1e9 * (time.process_time() - start) / (SEGMENT * SEGMENTS)
 
 

@@ -12,7 +12,7 @@ import anabranch
 
 SETTINGS: dict[str, dict[str, object]] = {
     "error feedback": {"encoding.preset": "top-k(0.1, f16)"},
-    "masked": {"protection.kind": "masked", "model.max-exponent.parameters": 3},
+    "masked": {"protection.kind": "masked", "protection.bits": 28, "model.max-exponent.parameters": 3},
 }
 
 

@@ -27,6 +27,7 @@ from anabranch._protocol.privacy import _pair_masks, _stored_masks, exact_sums, 
 from anabranch._protocol.privacy._shortening import METRIC, Shortening
 from anabranch._protocol.privacy.envelope import ExchangeKey
 from anabranch._protocol.privacy.hidden import pack, unpack
+from anabranch._protocol.privacy.masked_parameters import MaskedParameters
 from anabranch._protocol.transport.topics import Topics
 from anabranch._protocol.wire.records import Records
 from anabranch._protocol.wire.signature import Signer
@@ -317,6 +318,24 @@ def test_wide_buffers_and_words_of_other_lengths_are_masked_again(sites_of):
 
         np.testing.assert_array_equal(opened(after), opened(before))
         assert opened(after).any()
+
+
+@pytest.mark.parametrize("length", [640, 5000])
+def test_wide_parameters_cancel_after_a_round_is_reopened(sites_of, length):
+    sites = sites_of(manifest=manifest_of(1, length=length))
+    first = plan_for(sites)
+    first["plan"]["protection"] |= {"bits": 0, "totalWeight": 60 * len(sites)}
+    for site in sites:
+        site.answer(first)
+    sites[0].restart()
+    second = plan_for(sites, reopens=first)
+    values = [site.answer(second)[0]["segments"][0]["values"] for site in sites]
+    encoding = MaskedParameters(second["plan"], sites[0].manifest["segments"][0])
+    changes = [site.vectors(50 + site.table)[0] - site.vectors(0)[0] for site in sites]
+    np.testing.assert_allclose(encoding.mean(values, {}, length, 60 * len(sites)),
+                               np.mean(changes, axis=0, dtype=float), atol=1e-7 * np.abs(changes).max())
+    assert np.median(np.abs(encoding.mean(values[1:], {}, length, 120))) > 2.0**(encoding.max_exponent - 2)
+    assert [site.trainings for site in sites] == [1] * len(sites)
 
 
 def write_sum(site, announcement):

@@ -20,7 +20,8 @@ OPENER, STAYS = "notary", "west"
 TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", "terms": ["age", "tiny"],
          "num_boost_round": 3}
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age"]}
-MOMENTUM = "--set=protection.kind=masked", "--set=aggregation.optimizer=momentum"
+# In single words, which were the earlier default, all releases give the same bits.
+MOMENTUM = "--set=protection.kind=masked", "--set=protection.bits=28", "--set=aggregation.optimizer=momentum"
 
 
 def upgrade(study, name):
@@ -123,5 +124,5 @@ def test_the_finished_analysis_opens_and_the_unfinished_ones_are_asked_again(stu
 def test_new_runs_give_what_they_gave(study):
     study.until(lambda: not isinstance(submitted(study, GLM), AnabranchError))
     assert_is_pooled_fit(study.runs.analysis(study.ended(study.runs.list()[-1])))
-    trained = study.runs.submit(study.app, MASKED | {"aggregation.optimizer": "momentum"})
+    trained = study.runs.submit(study.app, MASKED | {"protection.bits": 28, "aggregation.optimizer": "momentum"})
     assert study.ended(trained).digest == study.runs.show(1).digest

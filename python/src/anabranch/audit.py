@@ -45,6 +45,7 @@ from anabranch._protocol.privacy.encrypted_buffers import CIPHERS, EncryptedBuff
 from anabranch._protocol.privacy.envelope import ExchangeKey
 from anabranch._protocol.privacy.floor import kind_of
 from anabranch._protocol.privacy.hidden import Numbers, unpack
+from anabranch._protocol.privacy.masked_parameters import MaskedParameters, is_asked as has_wide_parameters
 from anabranch._protocol.privacy.masked_buffers import MaskedBuffers, is_wide
 from anabranch._protocol.privacy.sparse_update import mean_of
 from anabranch._protocol.wire.records import Fields
@@ -519,6 +520,11 @@ class Auditor:
         transform = Transform(one["transform"], self.manifest, segment)
         total = np.zeros(transform.coefficients)
         positions = decode_index(one["indexCode"], b"", one["count"], transform.coefficients)
+        if has_wide_parameters(plan, segment):
+            total[positions] = MaskedParameters(plan, segment).mean(
+                [fold.update["values"] for fold in folds], self.answers(report, segment["index"]),
+                one["count"], sum(fold.weight for fold in folds))
+            return transform.inverse(total)
         total[positions] = self.unmasked(report, [fold.update for fold in folds])
         exponent = unit_exponent(plan, segment)
         return transform.inverse(np.ldexp(total, exponent) / sum(fold.weight for fold in folds))

@@ -11,7 +11,7 @@ from collections.abc import Sequence
 
 from anabranch._protocol.codec import frozen
 from anabranch._protocol.codec._shared_low_rank import Terms
-from anabranch._protocol.privacy import exact_sums, masks
+from anabranch._protocol.privacy import exact_sums, masked_parameters, masks
 from anabranch._protocol.privacy._pair_masks import Seeds
 from anabranch._protocol.privacy.envelope import seal
 from anabranch._protocol.privacy.hidden import HIDDEN, pack, unpack
@@ -47,15 +47,15 @@ def masked_again(part: Fields, stored: Fields, plan: Fields, manifest: Fields, s
     segments = []
     for each in part["segments"]:
         if each["valueCode"][0] == HIDDEN:
-            values = _with_masks(each["values"], each["segment"], plan, manifest, undo, part["planId"])
-            each = {**each, "values": _with_masks(values, each["segment"], plan, manifest, seeds.each,
-                                                  plan["planId"])}
+            values = _with_masks(each["values"], each, plan, manifest, undo, part["planId"])
+            each = {**each, "values": _with_masks(values, each, plan, manifest, seeds.each, plan["planId"])}
         segments.append(each)
     return {**part, "planId": plan["planId"], "segments": segments}
 
 
-def _with_masks(values: bytes, index: int, plan: Fields, manifest: Fields, seeds: Sequence[bytes],
+def _with_masks(values: bytes, sent: Fields, plan: Fields, manifest: Fields, seeds: Sequence[bytes],
                 plan_id: int) -> bytes:
+    index = sent["segment"]
     segment, low_rank = manifest["segments"][index], Terms.of(plan)
     if [tensor["name"] for tensor in manifest["blocks"][segment["block"]]["tensors"]] == [exact_sums.TENSOR]:
         start = exact_sums.HEADER_BYTES if exact_sums.is_streamed(manifest) else 0
@@ -63,6 +63,9 @@ def _with_masks(values: bytes, index: int, plan: Fields, manifest: Fields, seeds
             [run.astype("<i8") for run in exact_sums.runs_of(values[start:])], seeds, plan_id, index)
     if is_wide(plan, segment):
         bits, runs = WORD_BITS, MaskedBuffers(plan, manifest, segment)._words()
+    elif masked_parameters.is_asked(plan, segment):
+        bits = masked_parameters.WORD_BITS
+        runs = masked_parameters.MaskedParameters(plan, segment).words(sent["count"])
     else:
         bits = low_rank.bits if low_rank and segment["role"] != "BUFFER" else plan["protection"]["bits"]
         runs = [(0, slice(None))]

@@ -12,23 +12,24 @@ Numbers = npt.NDArray[np.int64]
 RUN = 2048
 
 
-def pack(numbers: Numbers, bits: int) -> bytes:
+def pack(numbers: npt.NDArray[np.integer], bits: int) -> bytes:
     """The low bits of each number; they fill a byte from its lowest."""
-    if bits % 4 == 0 and bits < 32:
-        packed = b"".join(_in_pairs(numbers[at:at + 2 * RUN], bits) for at in range(0, len(numbers), 2 * RUN))
-        return packed[:(len(numbers) * bits + 7) // 8]
-    runs = (numbers[at:at + RUN].astype("<i8").view(np.uint8).reshape(-1, 8)
-            for at in range(0, len(numbers), RUN))
-    return b"".join(np.packbits(np.unpackbits(run, 1, bits, "little"), bitorder="little").tobytes()
-                    for run in runs)
+    packed = b"".join(_in_eights(numbers[at:at + 3 * RUN], bits) for at in range(0, len(numbers), 3 * RUN))
+    return packed[:(len(numbers) * bits + 7) // 8]
 
 
-def _in_pairs(numbers: Numbers, bits: int) -> bytes:
-    """Two numbers fill whole bytes, so no single bits have to be moved. An odd one is followed by a 0."""
-    low = (numbers & 2**bits - 1).astype("<i8", copy=False)
-    pairs = low[0::2].copy()
-    pairs[:len(low) // 2] |= low[1::2] << bits
-    return np.ndarray(len(pairs), f"V{bits // 4}", pairs, strides=8).tobytes()
+def _in_eights(numbers: npt.NDArray[np.integer], bits: int) -> bytes:
+    """Eight numbers fill whole bytes, so no single bits have to be moved. Zeros fill up the last eight."""
+    low = np.zeros((-(-len(numbers) // 8), 8), np.uint64)
+    low.ravel()[:len(numbers)] = numbers
+    low &= np.uint64(2**bits - 1)
+    longs = np.zeros((len(low), -(-bits // 8)), "<u8")
+    for place in range(8):
+        long, shift = divmod(place * bits, 64)
+        longs[:, long] |= low[:, place] << np.uint64(shift)
+        if shift + bits > 64:
+            longs[:, long + 1] |= low[:, place] >> np.uint64(64 - shift)
+    return longs.view(np.uint8)[:, :bits].tobytes()
 
 
 def unpack(data: bytes, count: int, bits: int) -> Numbers:

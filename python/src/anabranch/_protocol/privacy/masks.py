@@ -8,6 +8,7 @@ import math
 from typing import Iterable, Mapping
 
 import numpy as np
+import numpy.typing as npt
 
 from anabranch._base.primes import prime as prime
 from anabranch._protocol.privacy.envelope import ExchangeKey
@@ -47,8 +48,8 @@ class _Subtracted(bytes):
     """A seed whose mask is subtracted instead of added."""
 
 
-def masked(numbers: Numbers, seeds: Iterable[bytes], bits: int, plan_id: int, segment: int, word: int = 0
-           ) -> Numbers:
+def masked(numbers: npt.NDArray[np.signedinteger], seeds: Iterable[bytes], bits: int, plan_id: int,
+           segment: int, word: int = 0) -> Numbers:
     """The numbers of a segment with the mask of each seed; word: of a wide number, from 1."""
     p, low = np.uint32(prime(bits, word)), np.uint32(2**bits - 1)
     is_small = -int(p) <= numbers.min(initial=0) and numbers.max(initial=0) < p

@@ -78,7 +78,7 @@ class Protector:
         if hidden and noise and noise["by"] != "TRAINING" and plan["maxSamples"] != 1:
             raise SitOut("the plan weights clients unequally, so the noise would not hide a large client")
         if noise and not is_sound(noise) or kind_of(plan) == "masked" and not (
-                8 <= plan["protection"]["bits"] < 32):
+                8 <= plan["protection"]["bits"] < 32 or is_wide_sound(plan) and not sparse):
             raise SitOut("the plan's noise or masks are out of range")
         if floor.epsilon:
             self._require_budget(plan, self._release(plan, samples, steps_of(plan, samples)))
@@ -153,6 +153,13 @@ def is_sound(noise: Fields) -> bool:
     return bool(noise["by"].lower() in NOISES and noise["honest"] >= 1
                 and noise["clip"] >= (0 if noise["by"] == "JOB" else LEAST_CLIP)
                 and float(floats.tiny) <= noise["multiplier"] * noise["clip"] <= float(floats.max))
+
+
+def is_wide_sound(plan: Fields) -> bool:
+    """Whether a masked plan has what wide parameters need. Their dither could lengthen a clipped update."""
+    asked, noise = plan["protection"], plan["training"]["noise"]
+    return bool(not asked["bits"] and (asked["totalWeight"] > 0 or not plan["assignment"]["trainBlocks"])
+                and not (noise and noise["by"] == "JOB"))
 
 
 def steps_of(plan: Fields, samples: int) -> int:

@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Quantizes a segment to one integer per value, before it is masked or encrypted.
 
-Parameters always use this encoding, and buffers use it where the wide encoding is not available.
+Masked rounds use this encoding where they have no wide one.
 """
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ import numpy.typing as npt
 from anabranch._protocol.codec import PLAIN, UpdateEncoder, draws
 from anabranch._protocol.codec.splitmix import subset
 from anabranch._protocol.codec.values import Floats
-from anabranch._protocol.privacy import masks
+from anabranch._protocol.privacy import masked_parameters, masks
 from anabranch._protocol.privacy.hidden import Numbers
 from anabranch._protocol.privacy.model_key import VALUE_BITS, unit
 from anabranch._protocol.privacy.ranges import BUFFERS, PARAMETERS, OutOfRange, recreate_with, tensor_at
@@ -42,6 +42,8 @@ class RoundingLoss:
         truncates = False
         if asked["kind"] == "ENCRYPTED":
             step = unit(manifest) * asked["totalWeight"] / self._weight
+        elif masked_parameters.is_asked(plan, segment):
+            step = masked_parameters.MaskedParameters(plan, segment).step(self._weight)
         else:
             truncates = bool(noise and noise["by"] == "JOB")
             if not truncates and masks.bound(asked["bits"], len(plan["cohort"])) < FINE:
@@ -56,7 +58,8 @@ class RoundingLoss:
             return ""
         remedy = (f"create the encrypted model with a smaller {PARAMETERS}"
                   if self._plan["protection"]["kind"] == "ENCRYPTED"
-                  else f"lower {PARAMETERS} or raise protection.bits")
+                  else f"lower {PARAMETERS} or remove protection.bits" if self._plan["protection"]["bits"]
+                  else f"set a small {PARAMETERS}")
         return (f"this site's changes are so small for its weight that rounding them for "
                 f"{self._plan['protection']['kind'].lower()} sums has an error of "
                 f"{math.sqrt(self._errors / self._squares):.0%} of their norm. The operator is not told, and "
@@ -69,10 +72,7 @@ def for_masking(plan: Fields, encoder: UpdateEncoder, segment: Fields, x: Double
     noise = plan["training"]["noise"]
     if noise and noise["by"] == "JOB":  # noise would not hide a skip, and clamping only shortens the update
         x = np.clip(x, -2.0**grid["maxExponent"], 2.0**grid["maxExponent"])
-    limit = 2.0**grid["maxExponent"]
-    if not -limit <= x.min(initial=0) <= x.max(initial=0) <= limit:  # also if a value is NaN
-        position = int((np.abs(x) <= limit).argmin())
-        raise outside_grid(encoder, segment, position, float(x[position]), grid["maxExponent"])
+    require_range(encoder, segment, x, grid["maxExponent"])
     units = math.ldexp(weight, -grid["unitExponent"]) * x
     if noise and noise["by"] == "JOB":  # rounding toward zero keeps the update within the clip
         return units.astype(np.int64)
@@ -80,6 +80,13 @@ def for_masking(plan: Fields, encoder: UpdateEncoder, segment: Fields, x: Double
         return np.asarray(np.rint(units, out=units), np.int64)
     uniform = (draws(encoder.seed + segment["index"], len(x)) >> np.uint64(11)) * 2.0**-53
     return np.asarray(np.floor(units + uniform), np.int64)
+
+
+def require_range(encoder: UpdateEncoder, segment: Fields, x: Doubles, max_exponent: int) -> None:
+    limit = 2.0**max_exponent
+    if not -limit <= x.min(initial=0) <= x.max(initial=0) <= limit:  # also if a value is NaN
+        position = int((np.abs(x) <= limit).argmin())
+        raise outside_grid(encoder, segment, position, float(x[position]), max_exponent)
 
 
 def outside_grid(encoder: UpdateEncoder, segment: Fields, position: int, found: float, limit: int

@@ -14,7 +14,7 @@ from anabranch._protocol.codec.indices import GAP_VARINT
 from anabranch._protocol.codec.ranges import saturated
 from anabranch._protocol.codec.values import Floats
 from anabranch.errors import SitOut
-from anabranch._protocol.privacy import _pair_masks, exact_sums, masks, single_words
+from anabranch._protocol.privacy import _pair_masks, exact_sums, masked_parameters, masks, single_words
 from anabranch._protocol.privacy.encrypted_buffers import EncryptedBuffers
 from anabranch._protocol.privacy.envelope import OVERHEAD_BYTES, ExchangeKey, seal
 from anabranch._protocol.privacy.floor import kind_of
@@ -169,6 +169,11 @@ class ProtectedUpdate:
         if is_wide(plan, segment):
             return MaskedBuffers(plan, encoder.manifest, segment).encode(
                 x.astype(np.float32), saturated(block[place(segment)]), self._weight, self._seeds)
+        if masked_parameters.is_asked(plan, segment):
+            wide = masked_parameters.MaskedParameters(plan, segment)
+            single_words.require_range(encoder, segment, x, wide.max_exponent)
+            self._rounding.add(x, segment, encoder.manifest)
+            return wide.encode(x, self._weight, self._seeds)
         numbers = single_words.for_masking(plan, encoder, segment, x, self._weight)
         self._rounding.add(x, segment, encoder.manifest)
         return pack(masks.masked(numbers, self._seeds, bits, plan["planId"], segment["index"]), bits)

@@ -220,7 +220,12 @@ public final class Main {
   private static long roundBytes(FederationConfig config, ModelManifest manifest) {
     return config.cohort().size()
         * config.schedule().stages(manifest).stream()
-            .mapToLong(stage -> UpdateSize.most(manifest, stage.trainBlocks(), config.encoding()))
+            .mapToLong(stage ->
+                UpdateSize.most(
+                    manifest,
+                    stage.trainBlocks(),
+                    config.encoding(),
+                    config.privacy().protection()))
             .max()
             .orElse(0);
   }

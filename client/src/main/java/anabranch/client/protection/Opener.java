@@ -20,6 +20,7 @@ import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.MaskedBuffers;
+import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.privacy.Positions;
@@ -190,6 +191,7 @@ public final class Opener {
             ? ExactSum.share(asking.sumLengths(), share)
             : MaskedBuffers.of(plan, manifest, segment)
                 .map(wide -> wide.share(share))
+                .or(() -> MaskedParameters.of(plan, segment).map(wide -> wide.share(words, share)))
                 .orElseGet(() -> Hidden.pack(share.apply(new Masks(bits), words), bits));
     return new SegmentUpdate(
         segment.index(),

@@ -23,6 +23,7 @@ import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.ExchangeKey;
 import anabranch.protocol.privacy.KeyStream;
 import anabranch.protocol.privacy.MaskedBuffers;
+import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.ModelKey;
 import anabranch.protocol.privacy.OutOfRangeException;
@@ -224,8 +225,13 @@ public final class ProtectedUpdate {
     if (wide.isPresent()) {
       return wide.get().encode(values, slice(received, segment), weight(), seeds, plan.planId());
     }
-    long[] numbers =
-        new SingleWords(plan, manifest, weight()).forMasking(segment, values, roundingSeed);
+    SingleWords single = new SingleWords(plan, manifest, weight());
+    Optional<MaskedParameters> parameters = MaskedParameters.of(plan, segment);
+    if (parameters.isPresent()) {
+      single.requireRange(segment, values, parameters.get().maxExponent());
+      return parameters.get().encode(values, weight(), seeds, plan.planId());
+    }
+    long[] numbers = single.forMasking(segment, values, roundingSeed);
     new Masks(protection.bits()).mask(numbers, seeds, plan.planId(), segment.index());
     return Hidden.pack(numbers, protection.bits());
   }

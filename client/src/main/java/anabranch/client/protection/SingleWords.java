@@ -15,8 +15,8 @@ import anabranch.protocol.privacy.OutOfRangeException;
 import anabranch.protocol.privacy.Positions;
 
 /**
- * Quantizes a segment to one integer per value, before it is masked or encrypted. Parameters always
- * use this encoding, and buffers use it where the wide encoding is not available.
+ * Quantizes a segment to one integer per value, before it is masked or encrypted. Masked rounds use
+ * this encoding where they have no wide one.
  *
  * @param weight of the site's update
  */
@@ -52,6 +52,18 @@ record SingleWords(Plan plan, ModelManifest manifest, long weight) {
                       : Math.floor(units + SplitMix64.doubleAt(roundingSeed, i)));
     }
     return numbers;
+  }
+
+  /**
+   * @throws OutOfRangeException if a value is outside ±2^maxExponent
+   */
+  void requireRange(Segment segment, float[] values, int maxExponent) {
+    double bound = Math.scalb(1.0, maxExponent);
+    for (int i = 0; i < values.length; i++) {
+      if (!(Math.abs(values[i]) <= bound)) {
+        throw outsideGrid(segment, i, values[i], maxExponent);
+      }
+    }
   }
 
   static BlockGrid gridOf(Plan plan, Segment segment) {

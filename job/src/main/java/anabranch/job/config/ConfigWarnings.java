@@ -61,6 +61,7 @@ public final class ConfigWarnings {
                       .formatted(key)));
     }
     if (config.privacy().kind() == Protection.Kind.MASKED
+        && !config.privacy().protection().masksWideParameters()
         && SharedLowRank.of(config.encoding()).isEmpty()) {
       double bound = Math.scalb(1.0, config.bounds().parameters());
       long numbers = new Masks(config.privacy().protection().bits()).bound(config.cohort().size());

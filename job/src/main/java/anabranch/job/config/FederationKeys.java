@@ -130,7 +130,7 @@ final class FederationKeys {
           Integer.toString(MagnitudeBounds.DEFAULT_PARAMETERS),
           "E of 2^E",
           "Updates with a parameter value beyond ±2^E are rejected. Masked and encrypted"
-              + " rounds imply a [smaller range](secure-aggregation.md).");
+              + " rounds have a [smaller range](secure-aggregation.md#ranges) by default.");
   static final ConfigKey<Long> MODEL_MAX_EXPONENT_BUFFERS =
       TABLE.key(
           "model.max-exponent.buffers",

@@ -3,6 +3,7 @@ package anabranch.job.config;
 
 import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Protection;
@@ -21,6 +22,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /** What keys are that nobody has set, under a preset, a method, a protection or noise. */
@@ -206,13 +208,15 @@ final class ImpliedKeys {
       return;
     }
     follow(PrivacyKeys.KIND, PrivacyDeclarations.of(kind));
-    where(
-        PrivacyKeys.KIND,
-        Protection.Kind.MASKED,
-        "protection.bits=28",
-        "model.max-exponent.parameters=0",
-        // Only for rounds that cannot use the wide buffer encoding.
-        "model.max-exponent.buffers=6");
+    if (needsSingleWords(this::value)) {
+      where(
+          PrivacyKeys.KIND,
+          Protection.Kind.MASKED,
+          "protection.bits=28",
+          "model.max-exponent.parameters=0",
+          // Only for rounds that cannot use the wide buffer encoding.
+          "model.max-exponent.buffers=6");
+    }
     where(PrivacyKeys.KIND, Protection.Kind.ENCRYPTED, "model.max-exponent.parameters=3");
     Long slices = value(PrivacyKeys.SLICES);
     // The noise of a client covers one round's change, and not a residual.
@@ -222,6 +226,21 @@ final class ImpliedKeys {
         && !Optional.of(Noise.By.CLIENTS).equals(value(PrivacyKeys.NOISE_BY))) {
       imply(PrivacyKeys.SLICES, List.of("encoding.error-feedback=true"));
     }
+  }
+
+  /**
+   * Whether masks cannot use the wide encoding of parameters.
+   *
+   * @param values of the keys; null for one that is not given
+   */
+  static boolean needsSingleWords(Function<ConfigKey<?>, Object> values) {
+    return values.apply(PrivacyKeys.BITS) instanceof Optional<?> bits && bits.isPresent()
+        || Optional.of(Noise.By.JOB).equals(values.apply(PrivacyKeys.NOISE_BY))
+        || values.apply(EncodingKeys.ENCODING_INDEX) instanceof Sparsification.Index index
+            && index.listsElements()
+        || values.apply(EncodingKeys.ENCODING_PRESET) instanceof EncodingSettings preset
+            && (preset.sparsification().index().listsElements()
+                || SharedLowRank.of(preset).isPresent());
   }
 
   /** Implies the settings that meet a feature's needs. */

@@ -69,8 +69,8 @@ final class PrivacyKeys {
           new OrWord<>("none", new WholeNumber(8, 31)),
           "none",
           "bits",
-          "Bits per masked value; 28 if not set. Without masking, it rounds sums in the"
-              + " same way.");
+          "Bits per masked value, for [smaller uploads in a fixed range](secure-aggregation.md#single-words)."
+              + " Without masking, it rounds sums in the same way.");
   static final ConfigKey<Long> SLICES =
       TABLE.key(
           "protection.slices",

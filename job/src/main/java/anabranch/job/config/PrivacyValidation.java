@@ -88,13 +88,19 @@ final class PrivacyValidation {
         RoundKeys.COHORT_SIZE,
         () -> checks.get(RoundKeys.COHORT_SIZE) > mostContributors(),
         () ->
-            "is more than the %d updates that a sum of %s can hold. Lower it, or raise protection.bits"
-                .formatted(mostContributors(), checks.named(BITS)));
+            checks.get(BITS).isEmpty()
+                ? "is more than the %d updates that a masked sum can hold. Lower it"
+                    .formatted(mostContributors())
+                : "is more than the %d updates that a sum of %s can hold. Lower it, or raise protection.bits"
+                    .formatted(mostContributors(), checks.named(BITS)));
     refuse(
         BITS,
         KIND,
-        () -> kind() == Kind.MASKED && checks.get(BITS).isEmpty(),
-        "masked values have a fixed width. Set protection.bits to a number from 8 to 31");
+        () ->
+            kind() == Kind.MASKED
+                && checks.get(BITS).isEmpty()
+                && ImpliedKeys.needsSingleWords(checks::get),
+        "masked values have a fixed width with this encoding or noise. Set protection.bits to a number from 8 to 31");
     refuse(
         BITS,
         KIND,
@@ -242,7 +248,7 @@ final class PrivacyValidation {
   }
 
   private int mostContributors() {
-    return PrivacyPolicy.mostContributors(Math.toIntExact(checks.get(BITS).orElse(0L)));
+    return PrivacyPolicy.mostContributors(kind(), Math.toIntExact(checks.get(BITS).orElse(0L)));
   }
 
   private Kind kind() {

@@ -11,9 +11,11 @@ import java.util.Locale;
  * @param kind each hides what the one before it shows
  * @param jobKey to which updates are sealed, X25519 in hexadecimal; empty where they are not
  * @param openers of masks; null without masks, and if sites mask among themselves
- * @param bits of a masked number, 8 to 31; else 0, or those whose grid a plain sum is to have
+ * @param bits of a masked number, 8 to 31, or 0 for the wide encoding; without masks 0, or those
+ *     whose grid a plain sum is to have
  * @param clip L2 norm to which clients scale down what the job cannot measure; 0 for none
- * @param totalWeight by which a client divides its own before it encrypts; else 0
+ * @param totalWeight by which a client divides its own before it encrypts, or before it masks wide
+ *     parameters; else 0
  */
 public record Protection(
     Kind kind, String jobKey, Openers openers, int bits, double clip, long totalWeight)
@@ -74,6 +76,12 @@ public record Protection(
   @Internal
   public boolean masksBetweenSites() {
     return kind == Kind.MASKED && openers == null;
+  }
+
+  /** Whether parameters are masked in several words each, so that they need no range setting. */
+  @Internal
+  public boolean masksWideParameters() {
+    return kind == Kind.MASKED && bits == 0;
   }
 
   /** Whether all clients must send the same elements, given the noise that there is, or null. */

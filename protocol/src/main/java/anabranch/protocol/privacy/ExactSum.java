@@ -49,7 +49,7 @@ public final class ExactSum {
   /** So many words fit one Kafka record. */
   private static final int MAX_WORDS = 220_000;
 
-  private static final List<Masks> RUNS = Masks.ofWords(MAX_RUNS);
+  private static final List<Masks> RUNS = Masks.ofWords(Integer.SIZE - 1, MAX_RUNS);
 
   // A running sum has the number of updates, then what their payloads add up to, and then the
   // number of payloads that had another size.

@@ -55,7 +55,7 @@ public final class MaskedBuffers {
   private static final int OPENER_BITS = 8;
 
   /** One modulus for each word; enough for the full range at any weight. */
-  private static final List<Masks> WORDS = Masks.ofWords(13);
+  private static final List<Masks> WORDS = Masks.ofWords(WORD_BITS, 13);
 
   /**
    * What a round fixes for all buffer segments.

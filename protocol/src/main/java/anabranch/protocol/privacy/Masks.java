@@ -57,17 +57,16 @@ public final class Masks {
     this.word = 0;
   }
 
-  private Masks(long prime, int word) {
-    this.bits = Integer.SIZE - 1;
+  private Masks(int bits, long prime, int word) {
+    this.bits = bits;
     this.prime = prime;
     this.word = word;
   }
 
-  /** Independent masks for the words of a wide number, modulo the largest primes below 2^31. */
-  static List<Masks> ofWords(int count) {
-    int[] primes =
-        IntStream.iterate(PRIMES[Integer.SIZE - 1], Masks::primeBelow).limit(count).toArray();
-    return IntStream.range(0, count).mapToObj(i -> new Masks(primes[i], i + 1)).toList();
+  /** Independent masks for the words of a wide number, modulo the largest primes below 2^bits. */
+  static List<Masks> ofWords(int bits, int count) {
+    int[] primes = IntStream.iterate(PRIMES[bits], Masks::primeBelow).limit(count).toArray();
+    return IntStream.range(0, count).mapToObj(i -> new Masks(bits, primes[i], i + 1)).toList();
   }
 
   private static int primeBelow(long bound) {
@@ -175,7 +174,7 @@ public final class Masks {
     return product;
   }
 
-  private long quotient(long dividend, long divisor) {
+  long quotient(long dividend, long divisor) {
     return Math.floorMod(
         dividend * BigInteger.valueOf(divisor).modInverse(BigInteger.valueOf(prime)).longValue(),
         prime);

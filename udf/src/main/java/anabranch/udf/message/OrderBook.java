@@ -61,7 +61,8 @@ public final class OrderBook {
                 buffer ? null : terms.uplink(),
                 buffer ? null : terms.sparse(),
                 terms.dampedDownlink(),
-                buffer ? null : terms.lowRank())));
+                buffer ? null : terms.lowRank(),
+                buffer ? null : terms.wideParameters())));
   }
 
   /**

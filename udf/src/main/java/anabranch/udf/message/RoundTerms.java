@@ -7,6 +7,7 @@ import anabranch.protocol.codec.Sparsification;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.lowrank.LowRankSum;
 import anabranch.protocol.privacy.MaskedBuffers;
+import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.SparseSum;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.optimizer.ServerOptimizer;
@@ -23,13 +24,14 @@ import anabranch.udf.aggregation.rule.AggregationRule;
  * @param downlink how the change between versions is encoded, or null if versions are published
  *     whole alone
  * @param probe how the movement is measured, or null to leave it
- * @param maskBits of contributions that are masked; else 0
+ * @param maskBits of contributions that are masked in single words; else 0
  * @param bands for values of other magnitudes than the grid's; null in rounds of older releases
  * @param wideBuffers of a masked buffer segment in the wide encoding; else null
  * @param uplink which elements clients send, for the segments that they leave out; null for all
  * @param sparse layout of a masked parameter segment with a sparse encoding; else null
  * @param dampedDownlink whether the downlink has damped feedback; plain in rounds of older releases
  * @param lowRank of a parameter segment under {@code shared-low-rank}; else null
+ * @param wideParameters of a masked parameter segment in the wide encoding; else null
  */
 public record RoundTerms(
     AggregationRule rule,
@@ -45,7 +47,8 @@ public record RoundTerms(
     Sparsification uplink,
     SparseSum sparse,
     boolean dampedDownlink,
-    LowRankSum lowRank) {
+    LowRankSum lowRank,
+    MaskedParameters.Terms wideParameters) {
 
   /**
    * That the movement of a segment is measured.

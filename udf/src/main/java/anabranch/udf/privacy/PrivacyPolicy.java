@@ -45,10 +45,14 @@ public record PrivacyPolicy(
   }
 
   /**
-   * The most updates of a round whose sum has so many bits, 0 for 64; each has five values then.
+   * The most updates of a round whose sum has so many bits, 0 if it is wide; each has five values
+   * then.
    */
-  public static int mostContributors(int bits) {
-    return bits == 0 ? Integer.MAX_VALUE : (int) Math.min(MOST_MASKED, new Masks(bits).bound(2));
+  public static int mostContributors(Protection.Kind kind, int bits) {
+    if (bits == 0) {
+      return kind == Protection.Kind.MASKED ? MOST_MASKED : Integer.MAX_VALUE;
+    }
+    return (int) Math.min(MOST_MASKED, new Masks(bits).bound(2));
   }
 
   /**

@@ -27,6 +27,7 @@ import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.ExchangeKey;
 import anabranch.protocol.privacy.MaskedBuffers;
+import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.privacy.Positions;
 import anabranch.protocol.privacy.StreamedSum;
@@ -298,8 +299,12 @@ public final class UpdateReader {
           .map(wide -> wide.isUpdate(values))
           .orElseGet(() -> Ciphers.of(manifest.encryption()).isUpdate(values, part.count()));
     }
+    if (protection.masksWideParameters() && segment.role() != Role.BUFFER) {
+      return values.length() == MaskedParameters.payloadBytes(segment, part.count());
+    }
     // The exact length of wide buffers depends on the plan, and is checked when they are added.
-    return values.length() == Hidden.packedBytes(part.count(), protection.bits())
+    return protection.bits() > 0
+            && values.length() == Hidden.packedBytes(part.count(), protection.bits())
         || segment.role() == Role.BUFFER
             && MaskedBuffers.isPossibleLength(segment, values.length());
   }

@@ -24,7 +24,7 @@ final class RequiredProtocol {
   private RequiredProtocol() {}
 
   static int of(FederationPolicy policy) {
-    if (policy.isLowRank()) {
+    if (policy.isLowRank() || policy.privacy().protection().masksWideParameters()) {
       return ProtocolVersion.CURRENT;
     }
     TrainingSettings training = policy.training();

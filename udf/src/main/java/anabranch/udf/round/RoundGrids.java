@@ -80,7 +80,9 @@ final class RoundGrids implements StateSection {
             : FixedPointGrid.bounded(fixed, maxWeight, new Masks(bits).bound(contributions));
     int bound =
         policy.privacy().kind().hides() ? fixed : largest(block, policy.bounds()::maxExponent);
-    return new BlockGrid(block.index(), bound, grid.unitExponent());
+    boolean isWide = policy.privacy().protection().masksWideParameters();
+    return new BlockGrid(
+        block.index(), isWide ? policy.bounds().parameters() : bound, grid.unitExponent());
   }
 
   private static int largest(Block block, ToIntFunction<Role> exponent) {

@@ -18,6 +18,7 @@ import anabranch.protocol.model.Stage;
 import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.MaskedBuffers;
+import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.SparseSum;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.DownlinkFeedback;
@@ -226,7 +227,8 @@ final class RoundOpening {
                 : CohortLimits.comparable(manifest, policy.aggregation()),
             Math.min(
                 Math.min(announceable(fit.eligible()), ProtectedRanges.maxUpdates(manifest)),
-                PrivacyPolicy.mostContributors(policy.privacy().protection().bits()))));
+                PrivacyPolicy.mostContributors(
+                    policy.privacy().kind(), policy.privacy().protection().bits()))));
   }
 
   private int announceable(List<ClientCheckIn> eligible) {
@@ -263,7 +265,8 @@ final class RoundOpening {
                   : plan.encoding().ofBlock(manifest, grid.block()).sparsification(),
               SparseSum.of(plan, manifest, grid.block()).orElse(null),
               downlink != null && downlink.feedback() == DownlinkFeedback.DAMPED,
-              LowRankSum.of(plan).orElse(null));
+              LowRankSum.of(plan).orElse(null),
+              MaskedParameters.Terms.of(plan, grid.block()).orElse(null));
       manifest
           .segmentsOf(grid.block())
           .forEach(segment ->
@@ -299,10 +302,13 @@ final class RoundOpening {
   }
 
   /**
-   * What sites divide their weight by before they encrypt: the most that the updates of a version
-   * can weigh. With less, a large site would move the model beyond its own result.
+   * What sites divide their weight by before they hide a change: the most that the updates of a
+   * version can weigh. With less, a large site would move the model beyond its own result.
    */
   private long totalWeight(List<String> cohort, long maxWeight) {
+    if (policy.privacy().protection().masksWideParameters()) {
+      return Math.max(1, totalWeight(cohort, maxWeight, cohort.size()));
+    }
     if (manifest.encryption() == null) {
       return 0;
     }

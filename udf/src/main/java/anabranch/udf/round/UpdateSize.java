@@ -2,8 +2,10 @@
 package anabranch.udf.round;
 
 import anabranch.protocol.codec.EncodingSettings;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.model.ModelManifest;
-import anabranch.protocol.model.Segment;
+import anabranch.protocol.model.Role;
+import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.udf.round.update.PayloadLimit;
 import java.util.List;
 
@@ -12,16 +14,20 @@ public final class UpdateSize {
 
   private UpdateSize() {}
 
-  /** Payload bytes of one segment: buffers travel as dense float32 whatever the encoding. */
-  public static long most(ModelManifest manifest, Segment segment, EncodingSettings encoding) {
-    return PayloadLimit.of(manifest, segment, encoding);
-  }
-
   /** Payload bytes of an update of some blocks. */
-  public static long most(ModelManifest manifest, List<Integer> blocks, EncodingSettings encoding) {
+  public static long most(
+      ModelManifest manifest,
+      List<Integer> blocks,
+      EncodingSettings encoding,
+      Protection protection) {
     return blocks.stream()
         .flatMap(block -> manifest.segmentsOf(block).stream())
-        .mapToLong(segment -> most(manifest, segment, encoding))
+        .mapToLong(segment -> {
+          long plain = PayloadLimit.of(manifest, segment, encoding);
+          return protection.masksWideParameters() && segment.role() != Role.BUFFER
+              ? MaskedParameters.payloadBytes(segment, Math.toIntExact(plain / Float.BYTES))
+              : plain;
+        })
         .sum();
   }
 }

@@ -22,6 +22,7 @@ import anabranch.protocol.privacy.EncryptedBuffers;
 import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.KeyStream;
+import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.DownlinkEncoder;
@@ -297,6 +298,14 @@ final class OpenSegment {
     return new LowRankSegment(terms().lowRank(), manifest, manifest.segments().get(segment));
   }
 
+  private WideParameterSum wideParameters(int index) {
+    Segment segment = manifest.segments().get(index);
+    return new WideParameterSum(
+        new MaskedParameters(segment, terms().wideParameters()),
+        decoder.transform(terms().transform(), index),
+        segment.length());
+  }
+
   private BandSums bands(long[][] stored) {
     Bands bands = terms().bands() == null ? Bands.OF_OLDER_ROUND : terms().bands();
     return new BandSums(bands, stored, spare::take);
@@ -309,6 +318,9 @@ final class OpenSegment {
     if (terms().wideBuffers() != null) {
       return new WideBufferSum(manifest, fold.segment(), terms().wideBuffers())
           .add(before, fold, payload.update().values());
+    }
+    if (terms().wideParameters() != null) {
+      return wideParameters(fold.segment()).add(before, fold, payload.update());
     }
     if (terms().lowRank() != null) {
       return lowRank(fold.segment()).add(before, fold, payload.update());
@@ -375,6 +387,12 @@ final class OpenSegment {
       wide =
           new WideBufferSum(manifest, segment.index(), terms().wideBuffers())
               .mean(sums.get(), finiteModel(), weight)
+              .orElse(null);
+      lost = wide == null;
+    } else if (weight > 0 && !lost && terms().wideParameters() != null) {
+      wide =
+          wideParameters(segment.index())
+              .mean((SummingRule) terms().rule(), sums.get(), weight)
               .orElse(null);
       lost = wide == null;
     } else if (weight > 0 && !lost && terms().sparse() != null) {

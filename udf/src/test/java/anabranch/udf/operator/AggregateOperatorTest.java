@@ -131,6 +131,7 @@ class AggregateOperatorTest {
             null,
             null,
             false,
+            null,
             null));
   }
 

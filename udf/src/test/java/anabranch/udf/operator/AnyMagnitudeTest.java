@@ -106,6 +106,7 @@ class AnyMagnitudeTest {
                   null,
                   null,
                   false,
+                  null,
                   null)));
     }
 

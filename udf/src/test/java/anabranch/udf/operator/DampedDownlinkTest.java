@@ -49,6 +49,7 @@ class DampedDownlinkTest {
                 null,
                 null,
                 damped,
+                null,
                 null);
         segment.stage.order(new Order.Begin(SEGMENT, segment.nextOrder(), terms));
         float size = round < 5 ? 1 : 4;

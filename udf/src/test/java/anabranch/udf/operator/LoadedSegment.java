@@ -103,6 +103,7 @@ final class LoadedSegment implements AutoCloseable {
                 null,
                 null,
                 false,
+                null,
                 null)));
   }
 

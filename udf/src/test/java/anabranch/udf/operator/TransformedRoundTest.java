@@ -92,6 +92,7 @@ class TransformedRoundTest {
                   null,
                   null,
                   false,
+                  null,
                   null)));
       for (int client : arrival) {
         RecordId id = UpdateBuilder.id(client + 1);

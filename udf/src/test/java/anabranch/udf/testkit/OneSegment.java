@@ -87,6 +87,7 @@ public final class OneSegment {
             null,
             null,
             false,
+            null,
             null);
     give(new Order.Begin(0, order++, terms));
     return this;

@@ -84,7 +84,7 @@ class PrivateFederationTest {
         Architecture.RESNET.define(
             Map.of("layers", "1,1", "widths", "4,8", "norm", "group", "cuts", "1", "size", "8"));
 
-    assertThat(hashes(run(Protection.Kind.MASKED, 20)))
+    assertThat(hashes(run(Protection.Kind.MASKED, 20, "protection.bits=28")))
         .hasSize(20)
         .doesNotHaveDuplicates()
         .isEqualTo(

@@ -220,7 +220,9 @@ class ProtectedRangesTest {
       quoteCharacter = '"',
       textBlock =
           """
-          MASKED    | 5 | 1.5  | seed=1                       | 'fc.bias' has a change outside ±2^0       | parameters
+          MASKED    | 5 | 1e13 | seed=1                       | 'fc.bias' has a change outside ±2^42      | parameters
+          MASKED    | 5 | 1.5  | protection.bits=28           | 'fc.bias' has a change outside ±2^0       | parameters
+          MASKED    | 5 | 9    | model.max-exponent.parameters=3 | 'fc.bias' has a change outside ±2^3    | parameters
           ENCRYPTED | 5 | 8.5  | seed=1                       | 'fc.bias' has a value outside ±2^3        | parameters
           MASKED    | 7 | 400  | model.max-exponent.buffers=6 | 'bn.running_var' has a change outside ±2^6 | buffers
           ENCRYPTED | 7 | 400  | model.max-exponent.buffers=6 | 'bn.running_var' has a value outside ±2^6 | buffers
@@ -277,7 +279,7 @@ class ProtectedRangesTest {
   @ValueSource(ints = {1, 3})
   void oneOutdatedUnmaskingServerOfThreeIsIgnored(int server) throws Exception {
     List<Site> sites = sites(1, 20, 300);
-    SteppedFederation federation = start(Kind.MASKED, sites);
+    SteppedFederation federation = start(Kind.MASKED, sites, "protection.bits=28");
     federation.outdatedServers.add(server);
 
     assertMean(Kind.MASKED, sites, initial, federation.next());
@@ -287,7 +289,8 @@ class ProtectedRangesTest {
   @Tag("full")
   void outdatedUnmaskingServersAreNamedUntilTheyAreUpgraded() throws Exception {
     constants = new float[] {1};
-    SteppedFederation federation = start(Kind.MASKED, all(3, setting(VARIANCE, 40)));
+    SteppedFederation federation =
+        start(Kind.MASKED, all(3, setting(VARIANCE, 40)), "protection.bits=28");
     federation.outdatedServers.addAll(List.of(1, 2, 3));
 
     Round first = federation.next();

@@ -53,7 +53,8 @@ final class RoundsKeptCheck implements Check {
     FederationConfig config = examination.config();
     ModelManifest manifest = manifest(examination);
     List<Integer> blocks = IntStream.range(0, manifest.blocks().size()).boxed().toList();
-    return config.cohort().size() * UpdateSize.most(manifest, blocks, config.encoding());
+    return config.cohort().size()
+        * UpdateSize.most(manifest, blocks, config.encoding(), config.privacy().protection());
   }
 
   /** That of the model which is published. */

@@ -92,7 +92,7 @@ public final class PlannedFederation {
   }
 
   private long mostBytes(List<Integer> blocks) {
-    return UpdateSize.most(manifest, blocks, config.encoding());
+    return UpdateSize.most(manifest, blocks, config.encoding(), config.privacy().protection());
   }
 
   /** The segments of {@link #trained()}. */

@@ -50,6 +50,7 @@ import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
+import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.udf.round.CohortLimits;
 import anabranch.udf.round.RoundReporter;
 import anabranch.udf.round.ledger.DeliveryCount;
@@ -125,12 +126,18 @@ final class SampleRecords {
             1,
             SAMPLES,
             METRICS,
-            workload.trainedSegments().stream()
-                .map(segment -> encoded(segment, config.encoding()))
-                .toList());
+            workload.trainedSegments().stream().map(this::uploaded).toList());
     return UpdateParts.split(whole).stream()
         .mapToLong(part -> StoredRecord.bytes(workload.idLength(), Records.size(part)))
         .sum();
+  }
+
+  private SegmentUpdate uploaded(Segment segment) {
+    SegmentUpdate plain = encoded(segment, config.encoding());
+    return config.privacy().protection().masksWideParameters() && segment.role() != Role.BUFFER
+        ? plain.withValues(
+            Bytes.of(new byte[MaskedParameters.payloadBytes(segment, plain.count())]))
+        : plain;
   }
 
   private SegmentUpdate encoded(Segment segment, EncodingSettings asked) {

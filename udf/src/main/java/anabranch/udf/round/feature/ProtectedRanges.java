@@ -2,6 +2,7 @@
 package anabranch.udf.round.feature;
 
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.Encryption;
 import anabranch.protocol.model.ModelManifest;
@@ -81,7 +82,7 @@ public final class ProtectedRanges {
   public static String shortStep(Plan plan, List<Submission> updates) {
     long planned = plan.protectionOrPlain().totalWeight();
     long weight = updates.stream().mapToLong(Submission::weight).sum();
-    return planned == 0 || weight == planned
+    return plan.protectionOrPlain().kind() != Protection.Kind.ENCRYPTED || weight == planned
         ? ""
         : String.format(
             Locale.ROOT,

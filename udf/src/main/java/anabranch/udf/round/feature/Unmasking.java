@@ -174,14 +174,11 @@ final class Unmasking {
   /** Orders the masks off if enough have answered, and counts all answers. */
   void end(OrderBook orders, LedgerBook ledger, ModelManifest manifest) {
     List<Integer> used = isOpened() ? answered() : List.of();
-    boolean wide = hasWideBuffers();
-    Masks masks = new Masks(round.plan().protection().bits());
-    Masks ofParameters =
-        LowRankSum.of(round.plan()).map(sum -> new Masks(sum.bits())).orElse(masks);
+    int bits = round.plan().protection().bits();
+    int ofParameters = LowRankSum.of(round.plan()).map(LowRankSum::bits).orElse(bits);
     for (int opener : used) {
-      long factor =
-          isExactSum ? MaskedBuffers.answerCode(opener, used) : ofParameters.factor(opener, used);
-      long ofBuffers = wide ? MaskedBuffers.answerCode(opener, used) : masks.factor(opener, used);
+      long factor = factor(isExactSum ? 0 : ofParameters, opener, used);
+      long ofBuffers = factor(hasWideBuffers() ? 0 : bits, opener, used);
       IntToLongFunction scale =
           segment -> manifest.segments().get(segment).role() == Role.BUFFER ? ofBuffers : factor;
       answers
@@ -195,6 +192,13 @@ final class Unmasking {
     }
     answers.forEach((opener, answer) ->
         ledger.endOpen(used.contains(opener) ? Outcome.FOLDED : Outcome.EXPIRED, answer.records()));
+  }
+
+  /** What a fold carries for an answer whose words have so many bits, 0 for wide numbers. */
+  private static long factor(int bits, int opener, List<Integer> used) {
+    return bits == 0
+        ? MaskedBuffers.answerCode(opener, used)
+        : new Masks(bits).factor(opener, used);
   }
 
   void write(DataOutput out) throws IOException {

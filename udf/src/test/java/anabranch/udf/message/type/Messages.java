@@ -67,6 +67,7 @@ final class Messages {
             null,
             null,
             false,
+            null,
             null)),
     new Order.Begin(
         4,
@@ -85,6 +86,7 @@ final class Messages {
             null,
             null,
             false,
+            null,
             null)),
   };
 

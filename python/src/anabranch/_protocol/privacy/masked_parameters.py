@@ -1,0 +1,104 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The wide encoding of parameters in a masked round. See "Wide parameters" in docs/protocol.md.
+
+A site sends its share of each mean change as an integer of two or four words, which are its residues modulo
+different primes. The integers are wide enough for very small and very large changes, so the sites need not
+reveal their scales in order to agree on one.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import math
+from collections.abc import Mapping, Sequence
+
+import numpy as np
+import numpy.typing as npt
+
+from anabranch._protocol.privacy import masks
+from anabranch._protocol.privacy.hidden import Numbers, pack, unpack
+from anabranch._protocol.privacy.keys import KeyStream
+from anabranch._protocol.wire.records import Fields
+
+WORD_BITS = 27  # two such words for each element of the longest segment fit one Kafka record
+SMALL_SEGMENT = 4096  # segments up to this length, such as biases and small models, get four words
+AUTOMATIC = 64  # the exponent by which a plan leaves each segment the range of its width
+RUN = 4096  # values that are converted at a time, so that temporary arrays stay small
+Doubles = npt.NDArray[np.float64]
+
+
+def is_asked(plan: Fields, segment: Fields) -> bool:
+    asked = plan.get("protection")
+    return bool(asked and asked["kind"] == "MASKED" and not asked["bits"] and segment["role"] != "BUFFER")
+
+
+def value_bits(segment: Fields) -> int:
+    return WORD_BITS * (4 if segment["length"] <= SMALL_SEGMENT else 2)
+
+
+class MaskedParameters:
+    """The wide encoding of one parameter segment under one plan."""
+
+    def __init__(self, plan: Fields, segment: Fields) -> None:
+        self._plan_id, self._index = plan["planId"], segment["index"]
+        self._total_weight = plan["protection"]["totalWeight"]
+        self._words = value_bits(segment) // WORD_BITS
+        asked = next(grid["maxExponent"] for grid in plan["grids"] if grid["block"] == segment["block"])
+        self.max_exponent: int = WORD_BITS * self._words // 2 - 12 if asked == AUTOMATIC else asked
+        # The units of a change of 1. The largest change leaves a margin for all sites' rounding.
+        self._scale = math.ldexp(1023, WORD_BITS * self._words - 11 - self.max_exponent)
+
+    def step(self, weight: int) -> float:
+        """The changes of a site with this weight are rounded to multiples of the step."""
+        return float(self._total_weight / weight / self._scale)
+
+    def encode(self, changes: Doubles, weight: int, seeds: Sequence[bytes]) -> bytes:
+        """Encodes and masks a site's changes, which must be within ±2^max_exponent."""
+        # Without the dither, the low digits of a sum would show the changes that are far smaller than the
+        # others. It follows from the site's own values, so results stay reproducible.
+        dither = KeyStream(hashlib.sha256(changes.astype("<f4").data).digest())
+        factor = weight / self._total_weight * self._scale
+        runs = np.zeros((self._words, len(changes) + 1), np.int32)  # a last 0 shows a wrong mask
+        for at in range(0, len(changes), RUN):
+            some = changes[at:at + RUN]
+            units = np.rint((1 + dither.take(len(some), "<i4") * 2.0**-57) * some * factor)
+            for word, run in enumerate(runs, 1):
+                run[at:at + len(some)] = self._remainders(units, masks.prime(WORD_BITS, word))
+        for word, run in enumerate(runs, 1):
+            run[:] = masks.masked(run, seeds, WORD_BITS, self._plan_id, self._index, word)
+        return pack(runs.ravel(), WORD_BITS)
+
+    def _remainders(self, units: Doubles, prime: int) -> Numbers:
+        """Both ways are exact. The second is much faster, but four words exceed an int64."""
+        if self._words > 2:
+            return np.fmod(units, prime).astype(np.int64)
+        integers = units.astype(np.int64)
+        return integers - integers // prime * prime
+
+    def words(self, count: int) -> list[tuple[int, slice]]:
+        """Each word's number from 1, and its part of a payload with so many values."""
+        length = count + 1
+        return [(word + 1, slice(word * length, (word + 1) * length)) for word in range(self._words)]
+
+    def mean(self, updates: Sequence[bytes], answers: Mapping[int, bytes], count: int, weight: int
+             ) -> Doubles:
+        """Returns the weighted mean of the changes, as the job computes it.
+
+        answers: of enough unmasking servers, by their numbers from 1
+        weight: the sum of the updates' weights
+        """
+        length = self._words * (count + 1)
+        total = np.sum([unpack(update, length, WORD_BITS) for update in updates], axis=0)
+        shares = {server: unpack(answer, length, WORD_BITS) for server, answer in answers.items()}
+        digits: list[tuple[int, Numbers]] = []
+        for word, run in self.words(count):  # Garner's algorithm, with digits around 0
+            prime = masks.prime(WORD_BITS, word)
+            digit = masks.opened(total[run], {server: share[run] for server, share in shares.items()},
+                                 WORD_BITS, word)
+            for lower, known in digits:
+                digit = ((digit - known) * pow(lower, -1, prime) + prime // 2) % prime - prime // 2
+            digits.append((prime, digit))
+        mean = np.zeros(count + 1)
+        for prime, digit in reversed(digits):
+            mean = mean * prime + digit
+        return np.asarray(mean[:-1] / self._scale * self._total_weight / weight, np.float64)
