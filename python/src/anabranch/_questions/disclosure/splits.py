@@ -11,7 +11,7 @@ from __future__ import annotations
 import dataclasses
 import hashlib
 import math
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -139,8 +139,8 @@ class _Search(PooledTest):
     def best(self, limits: Limits, own: Candidates, goal: Goal) -> Program[tuple[Array, Array]]:
         number, (nodes, _, size) = next(self._numbers), own.left.shape
         private = dataclasses.replace(limits, agreed=dataclasses.replace(limits.terms, test=self))
-        passing, (label, shares) = yield from together(
-            [private.passes(own.rows, if_empty=False), self._shares(own.left, number)])
+        both: list[Program[Any]] = [private.passes(own.rows, if_empty=False), self._shares(own.left, number)]
+        passing, (label, shares) = yield from together(both)
 
         blinded, order = np.zeros((5, nodes, size), np.int64), np.zeros((nodes, size), np.intp)
         if self._common:
