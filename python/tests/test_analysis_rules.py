@@ -5,14 +5,14 @@ import tracemalloc
 
 import numpy as np
 import pytest
-from analysis_sites import CATEGORIES, added, defined, fitted, pd, sums_of, tables
+from analysis_sites import CATEGORIES, added, defined, fitted, pd, run, seats, tables
 
 from anabranch import AnabranchError
-from anabranch._questions.analyses import design, isolation, kinds
+from anabranch._questions.analyses import design, kinds
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.given import read_analysis
-from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.stored import analyses as stored
+from anabranch._questions.disclosure import isolation
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals import program
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.policy.site_rules import objection
@@ -27,6 +27,7 @@ CURVES = {"kind": "kaplan-meier", "time": "days", "event": "relapse", "times": {
 TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", "terms": ["age", "huge"],
          "num_boost_round": 2}
 PLAIN = Limits(is_masked=False)
+CONSENTING = Limits(shows_own=True)  # only one site has a burns ward
 
 
 @pytest.mark.parametrize("analysis, message", [
@@ -73,8 +74,8 @@ def test_a_formula_and_forgotten_categories_get_their_own_advice(changed, messag
 
 def test_a_column_may_look_like_a_formula():
     sites = {site: own.rename(columns={"age": "CD4+ (%)"}) for site, own in tables(0).items()}
-    found = fitted(sites, GLM | {"terms": ["CD4+ (%)", "ward"]})
-    assert list(found.params) == list(fitted(tables(0), GLM).params)
+    found = fitted(sites, GLM | {"terms": ["CD4+ (%)", "ward"]}, CONSENTING)
+    assert list(found.params) == list(fitted(tables(0), GLM, CONSENTING).params)
 
 
 def test_the_administrator_sees_how_fine_the_times_are():
@@ -94,6 +95,12 @@ def test_a_file_reads_like_the_dict(encoding, tmp_path):
         "categories": {"ended": ["no", "yes"], "dose.größe": ["01", "1.0"]}})
 
 
+def started(sites, given):
+    asked = defined(given)
+    return [kinds.start(asked, kinds.rows_of(sites[name], asked), Limits(), None, seat)
+            for name, seat in seats(sites).items()]
+
+
 def with_rare(column, common, rare, rows=3):
     """Only a few rows of the largest site differ."""
     sites = {site: own.dropna().assign(**{column: common}) for site, own in tables(1).items()}
@@ -110,19 +117,14 @@ def with_rare(column, common, rare, rows=3):
     (with_rare("died", 0, 1), TREES, "'died'"),
     (with_rare("relapse", 0, 1), COX, "'relapse'")])
 def test_a_few_rows_of_all_sites_stop_the_run_before_their_values_are_sent(sites, analysis, name):
-    asked = Analysis.of(analysis)
-    steps = [kinds.start(asked, kinds.rows_of(each, asked), Limits()) for each in sites.values()]
-    assert steps[0].request.about == "numbers of rows"
-    with pytest.raises(AnabranchError, match=f"fewer than 5 rows of all sites are set apart by .*{name}"):
-        steps[0].take(added([each.request for each in steps]))
+    with pytest.raises(AnabranchError, match=f"{name}.* fewer than 5 rows|fewer than 5 rows of all.*{name}"):
+        run(started(sites, analysis), lambda request: "sums of squares" in request.about)
 
 
 @pytest.mark.parametrize("analysis, limits, message", [
     (GLM, PLAIN, "fewer than 12 complete rows, which 4 coefficients need without protection.kind=masked"),
     (GLM | {"terms": ["ward"]}, Limits(10), r"'ward\[T.surgical\]' sets fewer than 10 .*privacy.min_cell"),
-    (SHARED, PLAIN, "a shared baseline needs protection.kind=masked"),
-    (SHARED, Limits(min_pooled=8), "min_events of at least 8"),
-    (SHARED | {"min_events": 2}, Limits(), "min_events of at least 5"),
+    (SHARED, PLAIN, "fewer than 12 complete rows"),
     (TREES, Limits(10), "'died' sets fewer than 10")])
 def test_a_site_keeps_its_own_small_cells(analysis, limits, message):
     asked = defined(analysis)
@@ -130,22 +132,13 @@ def test_a_site_keeps_its_own_small_cells(analysis, limits, message):
         kinds.start(asked, kinds.rows_of(tables(2)["clinic"], asked), limits)
 
 
-@pytest.mark.parametrize("analysis", [COX, CURVES, TREES])
-def test_a_small_number_of_dropped_rows_is_raised_and_noted(analysis):
-    rows = tables(2)["university"].dropna().reset_index()
-    rows.loc[:2, ["died", "days"]] = None
-    found = fitted({"a": rows}, analysis, Limits(10))
-    assert (found.nobs, found.dropped) == (len(rows) - 3, 10)
-    assert "the number of dropped rows is too high" in found._document["notes"][0]
-
-
 def test_few_rows_for_each_coefficient_are_refused_unless_the_sites_accept_them():
     rows = tables(3)["university"].dropna()[:11]
-    sites, analysis = {"a": rows[:5], "b": rows[5:]}, GLM | {
+    sites, analysis = {"a": rows[:5], "b": rows[5:8], "c": rows[8:]}, GLM | {
         "family": "gaussian", "outcome": "cost", "terms": ["age", "tiny", "huge"], "categories": {}}
     with pytest.raises(AnabranchError, match="have 11 complete rows, and the analysis needs 12"):
         fitted(sites, analysis)
-    assert fitted(sites, analysis, Limits(1, is_masked=False)).nobs == 11
+    assert fitted(sites, analysis, NO_LIMITS).nobs == 11
 
 
 @pytest.mark.parametrize("config, task, given, message", [
@@ -180,23 +173,18 @@ def test_a_wrong_opt_in_is_explained(config, message, tmp_path):
 
 
 def test_a_diverged_state_and_a_missing_site_are_detected():
-    asked = defined(GLM | {"version": 2})
-
-    def started():
-        return [stored.start(asked, kinds.rows_of(each, asked), Limits()) for each in tables(4).values()]
-
-    _, sums = sums_of(tables(4), GLM | {"version": 2})
-    steps, changed = started(), [words.copy() for words in sums[1]]
+    steps = started(tables(4), COX)
+    run(steps, lambda request: "sums of squares" in request.about)
+    total = added([each.request for each in steps])
+    changed = [words.copy() for words in total]
     changed[3][0] ^= 1  # a word of the first column's sum
     for site, each in enumerate(steps):
-        each.take(sums[0])
-        each.take(sums[1] if site else changed)
+        each.take(total if site else changed)
     with pytest.raises(AnabranchError, match="have diverged"):
-        steps[1].take(added([each.request for each in steps]))
+        run(steps)
 
-    steps = started()
-    for each in steps:
-        each.take(sums[0])
+    steps = started(tables(4), COX)
+    run(steps, lambda request: request.about == "numbers of rows")
     with pytest.raises(AnabranchError, match="other sites than the first"):
         steps[0].take(added([each.request for each in steps[:3]]))
 
@@ -223,7 +211,7 @@ def test_mistakes_in_an_apps_generator_are_explained(analyze, message):
 def test_text_stays_text_in_a_csv_file_and_a_summary(tmp_path):
     name = "=cmd|\x1b[2J"
     sites = {site: rows.rename(columns={"age": name}) for site, rows in tables(7).items()}
-    found = fitted(sites, GLM | {"terms": [name, "ward"]})
+    found = fitted(sites, GLM | {"terms": [name, "ward"]}, CONSENTING)
     found.to_csv(tmp_path / "table.csv")
     stored = pd.read_csv(tmp_path / "table.csv")
     assert stored["term"][1].startswith("'=cmd") and "\x1b" not in stored["term"][1] + found.summary()

@@ -59,7 +59,7 @@ def test_effects_by_site_state_the_other_conditions():
 
 
 def test_a_result_that_was_stored_without_conditions_gets_them():
-    current = model(["sex", "age", "@site", "sex:age", "sex:@site"], version=4)._document
+    current = model(["sex", "age", "@site", "sex:age", "sex:@site"])._document | {"version": 4}
     stored = json.loads(json.dumps(current))
     for row in *stored["table"], *stored["site_effects"]:
         del row["condition"]

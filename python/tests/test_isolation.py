@@ -9,9 +9,8 @@ from analysis_sites import checked
 from tiers import size
 
 from anabranch._base.shareable import RefusalError
-from anabranch._questions.analyses import residues
-from anabranch._questions.analyses.disclosure import column_of
-from anabranch._questions.analyses.isolation import isolated
+from anabranch._questions.disclosure import residues
+from anabranch._questions.disclosure.isolation import column_of, isolated
 from anabranch._questions.disclosure.limits import Limits
 
 
@@ -76,7 +75,7 @@ def test_the_search_of_several_sites_agrees_with_brute_force_on_their_pooled_row
         sites = [dict(zip("abcy", rows.T, strict=True)) for rows in np.split(matrix, [12, 18])]
         try:
             is_refused = not checked(sites, {"kind": "glm", "family": "gaussian", "outcome": "y",
-                                             "terms": list("abc")}, Limits())
+                                             "terms": list("abc")}, Limits(shows_own=True))
         except RefusalError:
             is_refused = True
         outcomes.append((has_group(matrix, 5), is_refused))

@@ -11,12 +11,13 @@ from tiers import size
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses import design, distributions
-from anabranch._questions.disclosure.limits import NO_LIMITS
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 sm = pytest.importorskip("statsmodels.api")
 lifelines = pytest.importorskip("lifelines")
 patsy = pytest.importorskip("patsy")
 scipy_stats = pytest.importorskip("scipy.stats")
+CONSENTING = Limits(shows_own=True)  # only one site has a burns ward
 SEEDS = range(size(1, full=8))
 TERMS = ["age", "sex", "age:sex", "ward", "tiny", "huge"]
 UNITS = {"tiny": 1e-11, "huge": 1e13}  # the references lose digits unless their columns are scaled
@@ -54,7 +55,7 @@ def test_a_glm_equals_statsmodels(family, errors, seed, monkeypatch):
     sites, has_offset = tables(seed), family != "binomial" or errors == "robust"
     rows, x, units = pooled(sites)
     found = fitted(sites, glm(family, errors=errors, offset="exposure" if has_offset else None,
-                              cluster="family" if errors == "clustered" else None))
+                              cluster="family" if errors == "clustered" else None), CONSENTING)
 
     covariance = {"classical": {}, "robust": {"cov_type": "HC0"}, "clustered": {
         "cov_type": "cluster", "cov_kwds": {"groups": pd.factorize(rows["family"])[0]}}}[errors]
@@ -70,7 +71,7 @@ def test_a_glm_equals_statsmodels(family, errors, seed, monkeypatch):
     np.testing.assert_allclose(limits, expected.conf_int(0.1), 1e-5)
     np.testing.assert_allclose(found.predict(rows), expected.fittedvalues, 1e-6)
     assert (found.nobs, found.nobs + found.dropped) == (len(rows), sum(map(len, sites.values())))
-    assert len(found.sums) <= 12 + 2  # with those of the check of units
+    assert len(found.sums) <= 12 + 2 + 32  # with those of the check of units and of the disclosure rule
 
 
 @pytest.mark.parametrize("terms", [["age:sex"], ["sex", "age:sex"], ["ward", "sex", "ward:sex", "age"]])
@@ -78,7 +79,7 @@ def test_products_are_coded_as_in_a_formula(terms):
     sites = {site: rows.dropna() for site, rows in tables(20).items()}
     rows, x, units = pooled(sites, terms)
     expected = sm.Logit(rows["died"], x).fit(disp=False, tol=1e-12)
-    assert_same_fit(fitted(sites, glm(terms=terms)), expected.params, expected.bse, units)
+    assert_same_fit(fitted(sites, glm(terms=terms), CONSENTING), expected.params, expected.bse, units)
 
 
 def random_terms(random):
@@ -203,27 +204,20 @@ def assert_equals_lifelines(found, x, units, strata=None, **columns):
 def test_stratified_cox_equals_lifelines(seed):
     sites = tables(seed)
     rows, x, units = pooled(sites)
-    found = fitted(sites, cox())
+    found = fitted(sites, cox(), CONSENTING)
     assert_equals_lifelines(found, x, units, ["site"], **rows[["days", "relapse", "site"]])
-    assert len(found.sums) <= 12 + 2  # with those of the check of units
+    assert len(found.sums) <= 12 + 2 + 32  # with those of the check of units and of the disclosure rule
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("least, every", [(1, 1), (5, 60)])
-def test_a_shared_baseline_with_tied_times_equals_lifelines_on_those(least, every, seed):
-    sites = tables(seed)
+@pytest.mark.parametrize("limits, every", [(NO_LIMITS, 1), (CONSENTING, 60)])
+def test_a_shared_baseline_on_the_recorded_times_equals_lifelines(limits, every, seed):
+    sites = {site: rows.assign(days=np.ceil(rows["days"] / every) * every)
+             for site, rows in tables(seed).items()}
     rows, x, units = pooled(sites)
-    found = fitted(sites, cox(baseline="shared", times={"every": every, "until": 600}, min_events=least,
-                              version=2), NO_LIMITS if least == 1 else None)
-
-    times = np.array(found.times)
-    days = times[np.searchsorted(times, rows["days"].clip(upper=600))]
-    relapse = rows["relapse"] * (rows["days"] <= 600)
-    assert_equals_lifelines(found, x, units, days=days, relapse=relapse)
-    cells = pd.crosstab(days, relapse.to_numpy())
-    assert cells[cells > 0].min(axis=None) >= least
-    assert least > 1 or (days == rows["days"].clip(upper=600)).all()
+    found = fitted(sites, cox(baseline="shared", times={"every": every, "until": 600}, min_events=1), limits)
+    assert_equals_lifelines(found, x, units, days=rows["days"].clip(upper=600),
+                            relapse=rows["relapse"] * (rows["days"] <= 600))
 
 
 @pytest.mark.slow
@@ -247,4 +241,4 @@ def test_a_shared_baseline_with_tied_times_equals_lifelines_on_those(least, ever
     ({"sex": "unknown"}, glm(), "'sex' has a value that is not among its categories")])
 def test_a_fit_without_a_result_names_the_cause(change, analysis, message):
     with pytest.raises(AnabranchError, match=message):
-        fitted({site: rows.assign(**change) for site, rows in tables(23).items()}, analysis)
+        fitted({site: rows.assign(**change) for site, rows in tables(23).items()}, analysis, CONSENTING)

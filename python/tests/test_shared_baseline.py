@@ -1,21 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
 """The shared Cox baseline merges times. These tests compare it with lifelines on the exact times."""
 
-import itertools
+import re
 import warnings
 
 import numpy as np
 import pytest
-from analysis_sites import fitted, pd
+from analysis_sites import fitted, pd, pooled
 from tiers import size
 
 from anabranch import AnabranchError
-from anabranch._questions.analyses import cox, kinds
-from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.design import Design
-from anabranch._questions.analyses.site import analysis_site
+from anabranch._questions.analyses import cox
+from anabranch._questions.analyses.shared_times import shared_times
 from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.totals.program import WIDE_BITS, FitError, as_floats
 
 lifelines = pytest.importorskip("lifelines")
 TERMS = ["arm", "age", "marker"]
@@ -33,18 +30,18 @@ def shared_or_none(*arguments, **more):
     try:
         return shared(*arguments, **more)
     except AnabranchError as problem:
-        if "too coarse for a shared baseline" not in str(problem):
+        if not re.search("too coarse for a shared baseline|are set apart by 'died'", str(problem)):
             raise
         return None
 
 
-def refused_shift(rows, *arguments, **more):
-    """Returns the true and the estimated shift of a fit that only version 4 gave, with a warning."""
+def refused_shift(rows, monkeypatch, *arguments, **more):
+    """Returns the true and the estimated shift of a fit that is refused."""
     with pytest.raises(AnabranchError, match="too coarse for a shared baseline.* use baseline: stratified"):
         shared(rows, *arguments, **more)
-    older = shared(rows, *arguments, **more, version=4)
-    assert any("standard errors" in note for note in older.notes)
-    return distance(older, rows), max(older._fit["shifts"])
+    monkeypatch.setattr(cox, "coarseness", lambda fit, limit: [])
+    found = shared(rows, *arguments, **more)
+    return distance(found, rows), max(found._fit["shifts"])
 
 
 def exact_fit(rows, terms):
@@ -78,26 +75,21 @@ def cohort(random, rows, censored, resolution=1, strength=1, pattern="random"):
     return table.assign(days=np.ceil(observed / resolution) * resolution, died=died * 1)
 
 
-def test_two_patients_who_are_lost_early_do_not_change_the_hazard_ratio():
-    random, arm = np.random.default_rng(1), np.arange(300) % 2
-    death, last_seen = np.ceil(random.exponential(120 * 2.0**arm)), np.full(300, 730.0)
+def test_a_few_patients_who_are_lost_early_do_not_change_the_hazard_ratio():
+    random, arm = np.random.default_rng(1), np.arange(2000) % 2
+    death, last_seen = np.ceil(random.exponential(120 * 2.0**arm)), np.full(2000, 730.0)
     last_seen[:2] = random.integers(1, 120, 2)
     death[:2] = np.maximum(death[:2], last_seen[:2] + 1)
     rows = pd.DataFrame({"arm": arm, "days": np.minimum(death, last_seen), "died": (death <= last_seen) * 1})
     found = shared(rows, terms=["arm"])
-    assert np.exp(found.params["arm"]) == pytest.approx(0.43, abs=0.01)
-    assert distance(found, rows) < 0.1 and not found.notes
+    assert distance(found, rows) < max(found._fit["shifts"]) < 0.5 and not found.notes
     assert f"106 times up to 730, merged into {len(found.times)} with at least 5 events" in found.summary()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("pattern", ["early", "at the end"])
-@pytest.mark.parametrize("censored", range(7))
-def test_any_number_of_censored_rows_can_be_fitted(censored, pattern):
-    rows = cohort(np.random.default_rng(censored), 400, censored / 400, pattern=pattern)
-    found = shared(rows)
-    assert distance(found, rows) < 0.5 and not found.notes
-    assert (found.nobs, dict(found._document["facts"])["events"]) == (400, 400 - censored)
+@pytest.mark.parametrize("censored", [1, 4])
+def test_a_few_censored_rows_are_refused_because_the_rows_less_the_events_would_count_them(censored):
+    with pytest.raises(AnabranchError, match="fewer than 5 rows of all sites are set apart by 'died'"):
+        shared(cohort(np.random.default_rng(censored), 400, censored / 400))
 
 
 def random_cases(count):
@@ -113,7 +105,7 @@ def random_cases(count):
         found = shared_or_none(rows, every, random.choice([3, 10]))
         assert found is None or not found.notes
         cases.append({"distance": distance(found, rows) if found else np.nan, "is_refused": not found,
-                      "strength": strength,
+                      "strength": strength, "rows": len(rows),
                       "is_fine": max(every, resolution) <= 7 and rows["died"].sum() >= 100})
     return pd.DataFrame(cases)
 
@@ -121,27 +113,33 @@ def random_cases(count):
 @pytest.mark.slow
 def test_the_fit_is_close_to_that_on_the_exact_times_or_absent():
     given = random_cases(20).query("not is_refused")
-    assert len(given) >= 10 and given["distance"].max() < 0.5
+    assert len(given) >= 5 and given["distance"].max() < 0.5
 
 
 @pytest.mark.full
-def test_at_most_one_case_in_twenty_with_weekly_times_is_refused():
+def test_at_most_one_large_cohort_in_ten_with_weekly_times_is_refused():
     cases = random_cases(1000)
     given, fine = cases.query("not is_refused"), cases.query("is_fine")
     print(f"{len(given)} results are at most {given['distance'].max():.2f} standard errors off. With fine "
-          "times:", fine.groupby(fine["strength"] > 1).agg(
+          "times:", fine.groupby([fine["strength"] > 1, fine["rows"] > 1000]).agg(
               {"distance": ["size", "median", "max"], "is_refused": "sum"}), sep="\n")
     assert given["distance"].max() < 0.5
-    # With the strongest effects, many fits come close enough to the limit to be refused too.
-    assert len(fine) >= 300 and fine["is_refused"].mean() <= 1 / 10
-    assert fine.query("strength <= 1")["is_refused"].mean() <= 1 / 20
+    assert fine.query("strength <= 1 and rows > 1000")["is_refused"].mean() <= 1 / 10
 
 
 @pytest.mark.slow
-def test_sites_that_are_too_small_to_rank_their_events_still_see_the_rounding():
+def test_sites_that_are_too_small_to_rank_their_events_still_see_the_rounding(monkeypatch):
     rows = cohort(np.random.default_rng(7), 200, 0, strength=2.5)
-    true, estimated = refused_shift(rows, 42, sites=50)
-    assert true > 0.5 and estimated > true / 2
+    true, estimated = refused_shift(rows, monkeypatch, 42, sites=50)
+    assert estimated > true > 0.5
+
+
+def test_the_unknown_order_of_different_sites_events_is_a_reason_to_refuse(monkeypatch):
+    """No site has enough events in a merged time to see this shift itself."""
+    rows = cohort(np.random.default_rng(4), 110, 0)
+    true, _ = refused_shift(rows, monkeypatch, 1, sites=10)
+    monkeypatch.setattr(cox, "DEVIATIONS", 0)
+    assert true > 0.5 > max(shared(rows, 1, sites=10)._fit["shifts"])
 
 
 def test_a_time_with_a_large_share_of_the_events_is_an_error_unless_it_was_recorded_so():
@@ -152,115 +150,57 @@ def test_a_time_with_a_large_share_of_the_events_is_an_error_unless_it_was_recor
     assert distance(found := shared(yearly, 365), yearly) < 1e-3 and not found.notes
 
 
-def test_the_estimated_shift_is_near_the_true_one():
+@pytest.mark.parametrize("limits", [Limits(), Limits(5)])
+def test_the_estimated_shift_is_near_the_true_one(limits, monkeypatch):
     rows = cohort(np.random.default_rng(3), 5000, 0.3, strength=3, pattern="by arm")
-    true, estimated = refused_shift(rows, 30)
+    true, estimated = refused_shift(rows, monkeypatch, 30, limits=limits)
     assert true > 0.5 and estimated == pytest.approx(true, rel=0.3)
 
 
-@pytest.mark.parametrize("least", [5, 40])
-def test_the_likelihood_and_the_errors_are_near_those_on_the_exact_times(least):
-    rows = cohort(np.random.default_rng(4), 3000, 0.01)
+@pytest.mark.parametrize("least", [5, 20])
+def test_the_errors_are_near_those_on_the_exact_times(least):
+    rows = cohort(np.random.default_rng(4), 3000, 0.3, pattern="at the end")
     found, exact = shared(rows, 1, min_events=least), exact_fit(rows, TERMS)
-    assert found.llf == pytest.approx(exact.log_likelihood_, abs=1)
+    assert min(found._fit["events_by_time"]) >= least and sum(found._fit["events_by_time"]) == 2100
+    assert found.llf == pytest.approx(exact.log_likelihood_, abs=2)
     np.testing.assert_allclose(found.bse, exact.standard_errors_, 0.01)
 
 
-def test_a_category_that_only_a_few_censored_rows_have_is_refused():
-    rows = cohort(np.random.default_rng(5), 200, 0.01)
-    with pytest.raises(AnabranchError, match="fewer than 5 rows of all sites are set apart by 'arm'"):
-        shared(rows.assign(arm=1 - rows["died"]))
+@pytest.mark.parametrize("seed", range(size(12, full=300)))
+def test_every_sum_by_time_is_of_five_rows_from_three_sites(seed):
+    random, veto = np.random.default_rng(seed), [None, None, 5][seed % 3]
+    times = random.integers(2, 60)
+    sites = [np.stack([np.minimum(random.geometric(4 / (4 + times), rows), times) - 1,
+                       np.arange(rows) % random.integers(2, 4) > 0]) for rows in (20, 30, 80, 200)]
+    slots = {}
+
+    def merge(limits, own):
+        own = own[:, :0] if limits.seat.name is None else own
+        found = yield from shared_times(own[0], own[1] * 1.0, times, 5, limits)
+        slots[limits.seat.name] = found.slots
+        return found.events, found.at_risk
+
+    events, at_risk = pooled(merge, sites, Limits(veto))
+    cells = np.array([np.bincount(2 * slots[f"site {index:03}"] + own[1], minlength=2 * len(events))
+                      for index, own in enumerate(sites)])
+    assert cells.sum(axis=0)[1::2].tolist() == events.tolist() and at_risk[0] == 330
+    used = cells[:, cells.any(axis=0)]
+    assert used.sum(axis=0).min() >= 5 and (used > 0).sum(axis=0).min() >= 3
+    assert used[used > 0].min() >= (veto or 1)
 
 
-def weights_of_sums(rows, grid, monkeypatch):
-    """What each row contributes to each revealed sum of a regressor, with all coefficients at 0."""
-    analysis = Analysis.of({"kind": "cox", "time": "days", "event": "died", "terms": ["x"],
-                            "baseline": "shared", "times": grid})
-    unit, sums = np.eye(len(rows)), [rows["died"].to_numpy()]
-
-    def standardize(design, responses):
-        sums.append(np.isin(rows["x"], design._described["x"]))
-        monkeypatch.setattr(design, "matrix", lambda part: np.column_stack([np.ones(len(rows)), unit]))
-        design.names = rows.index.tolist()
-        yield from ()
-
-    monkeypatch.setattr(Design, "standardize", standardize)
-    steps = cox.program(analysis, kinds.rows_of(rows, analysis), Limits())
-    request = next(steps)
-    while request.about != "risk sums by time":
-        request = steps.send([part.values for part in request.parts])
-    by_time = [as_floats(part.values, WIDE_BITS).reshape(-1, len(rows) + 1)[:, 1:] for part in request.parts]
-    return np.vstack([*sums, *by_time])
-
-
-@pytest.mark.parametrize("seed", range(size(60, full=3000)))
-def test_no_combination_of_the_sums_is_of_fewer_than_five_rows(seed, monkeypatch):
-    """Heavy ties leave the fewest unknowns, so most times here have no event or many."""
-    random = np.random.default_rng(seed)
-    times = random.integers(2, 7)
-    cells = random.choice([0, 0, 5, 6, 9], (2, times)) * [[random.integers(2)], [1]]
-    cells[1, random.integers(times)] = 7
-    for _ in range(random.integers(1, 5)):
-        cells[random.integers(2), random.integers(times)] += random.integers(1, 3)
-    died, days = np.repeat(np.indices(cells.shape).reshape(2, -1), cells.ravel(), axis=1)
-    rows = pd.DataFrame({"days": days, "died": died, "x": random.normal(size=len(days))})
-    try:
-        weights = weights_of_sums(rows, list(range(times)), monkeypatch)
-    except FitError as problem:
-        assert "nearly all events have one time" in str(problem) and cells[0].sum() < 5
-        return
-
-    # Rows with equal weights cannot be told apart. A set of them can if the other rows leave a sum unknown.
-    classes, sizes = np.unique(weights.round(9), axis=1, return_counts=True)
-    small, rank = np.flatnonzero(sizes < 5), np.linalg.matrix_rank(classes, 1e-7)
-    for chosen in itertools.chain(*(itertools.combinations(small, count) for count in range(1, 5))):
-        others = np.delete(classes, chosen, axis=1)
-        assert sizes[list(chosen)].sum() >= 5 or np.linalg.matrix_rank(others, 1e-7) == rank, cells
-
-
-def test_the_estimate_of_the_shift_leaves_out_a_row_that_would_stand_alone():
-    rows = cohort(np.random.default_rng(6), 400, 0, resolution=100).query("days <= 400").copy()
+def test_the_estimate_of_the_shift_is_not_summed_if_it_would_show_a_row():
+    rows = cohort(np.random.default_rng(6), 900, 0, resolution=100).query("days <= 400").copy()
     rows.iloc[0, rows.columns.get_loc("days")] = 350
-    assert shared(rows, 100, sites=1, version=4)._fit["shifts"] == [0, 0, 0]
+    assert shared(rows, 100)._fit["shifts"] == [0, 0, 0]
+    rows["days"] -= 1  # now all rows are rounded, and only one differs from the others of its time
+    with pytest.raises(AnabranchError, match="an estimate of their effect would rest on fewer than 5 rows"):
+        shared(rows, 100)
 
 
-def test_a_site_with_min_cell_groups_its_times_and_sends_no_small_count():
-    rows = cohort(np.random.default_rng(8), 900, 0.3)
+def test_a_site_with_min_cell_changes_no_count():
+    rows = cohort(np.random.default_rng(8), 4000, 0.3, pattern="at the end")
     found = shared(rows, 1, limits=Limits(10))
-    assert found._fit["grouped"] == 3 and distance(found, rows) < 0.5
-    analysis = Analysis.of(found._document["analysis"])
-    cells = next(cox.program(analysis, kinds.rows_of(rows[:100], analysis), Limits(10))).parts[0].values
-    sites = [analysis_site(analysis, kinds.rows_of(rows, analysis), each) for each in (Limits(10), Limits())]
-    assert [each.is_grouped for each in sites] == [True, False]
-    assert cells[cells > 0].min() >= 10
-    assert cells.reshape(2, -1).sum(axis=1).tolist() == np.bincount(rows[:100]["died"]).tolist()
-
-
-def test_the_result_says_that_grouping_can_shift_it_further_than_estimated():
-    rows = cohort(np.random.default_rng(8), 900, 0.3)
-    note, = (each for each in shared(rows, 1, limits=Limits(10)).notes if "grouped adjacent" in each)
-    assert "more than twice the estimate" in note and "baseline: stratified" in note
-
-
-@pytest.mark.parametrize("seed", range(3))
-def test_a_site_that_groups_its_times_still_sees_the_rounding(seed):
-    rows = cohort(np.random.default_rng(seed), 2000, 0.3, strength=2.5, pattern="by arm")
-    true, estimated = refused_shift(rows, 30, limits=Limits(5))
-    assert true > 0.5 and estimated == pytest.approx(true, rel=0.3)
-
-
-def test_grouped_times_leave_the_fit_close_to_that_on_the_exact_times_or_absent():
-    random, silent = np.random.default_rng(95), []
-    for _ in range(count := size(8, full=150)):
-        rows = cohort(random, random.integers(900, 3000), random.choice([0.3, 0.6]), 1,
-                      random.choice([0, 1, 2.5]), random.choice(["random", "at the end", "early", "by arm"]))
-        every = max(random.choice([1, 7, 30]), np.ceil(rows["days"].max() / 19_000))
-        try:
-            found = shared_or_none(rows, every, limits=Limits(random.choice([5, 10, 20])))
-        except AnabranchError as problem:  # the smallest site has too few events
-            assert "sets fewer than" in str(problem)
-            continue
-        if found:
-            silent.append(distance(found, rows))
-    print(f"{len(silent)} of {count} cases have a result, and are at most {max(silent):.2f} errors off")
-    assert max(silent) < 0.5
+    assert distance(found, rows) < 0.5 and not found.notes
+    expected = np.bincount(np.searchsorted(found.times[:-1], rows.query("died == 1")["days"]))
+    assert found._fit["events_by_time"] == expected.tolist()

@@ -58,7 +58,8 @@ def test_a_drug_that_halves_the_odds_at_every_site_does_so_in_the_adjusted_model
                             columns=["treated", "died"])
 
     sites = {"a<b": site(200, 0.1), "c": site(1000, 0.5), "d": site(1800, 2)}
-    crude, adjusted = glm("binomial", ["treated"], sites), glm("binomial", ["treated", "@site"], sites)
+    crude = glm("binomial", ["treated"], sites)
+    adjusted = glm("binomial", ["treated", "@site"], sites, Limits(shows_own=True))
     assert np.exp(crude.params["treated"]) > 1.5 and 'no: add "@site"' in crude.summary()
     assert np.exp(adjusted.params["treated"]) == pytest.approx(0.5, abs=0.01)
     assert adjusted.predict(pd.DataFrame({"treated": [1], "@site": ["d"]})) == pytest.approx([0.5], abs=0.01)
@@ -78,7 +79,7 @@ def test_a_site_checks_its_own_rows_when_the_sums_show_them():
     assert glm("gaussian", ["rare"], sites).nobs == len(ROWS)
     with pytest.raises(AnabranchError,
                        match="'rare' sets fewer than 5 of this site's rows apart.* with @site"):
-        glm("gaussian", ["rare", "@site"], sites)
+        glm("gaussian", ["rare", "age", "@site", "age:@site"], sites)
 
 
 def test_weights_get_robust_errors_by_default():

@@ -5,11 +5,10 @@ import re
 
 import numpy as np
 import pytest
-from analysis_sites import added, checked, defined, fitted, pd, tables
+from analysis_sites import checked, pd
 from tiers import size
 
 from anabranch._base.shareable import RefusalError
-from anabranch._questions.analyses import kinds, residues
 from anabranch._questions.disclosure.limits import Limits
 
 MASKED, PLAIN = Limits(), Limits(is_masked=False)
@@ -63,7 +62,8 @@ def test_one_patient_who_is_set_apart_is_refused_by_name(fault, limits):
     with pytest.raises(RefusalError, match=names) as refusal:
         checked(hospitals(**changes), analysis, limits)
     assert "'age'" not in refusal.value.cause and refusal.value.remedy
-    assert re.findall(r"\d+", str(refusal.value))[0] == str(limits.pooled)
+    least = re.findall(r"fewer than (\d+) (?!sites)", str(refusal.value))
+    assert least == [str(max(limits.own, limits.pooled))]
     assert "2020" not in str(refusal.value) and "2021" not in str(refusal.value)
 
 
@@ -87,7 +87,8 @@ def test_rows_that_leave_before_the_first_event_hide_nobody():
 
 @pytest.mark.parametrize("limits", [MASKED, PLAIN, Limits(10)], ids=["masks", "plain", "min_cell"])
 @pytest.mark.parametrize("outlier", [1e3, 1e9, -1e25])
-def test_an_outlier_is_no_reason_to_refuse(outlier, limits):
+def test_an_outlier_is_no_small_group(outlier, limits):
+    """The check of leverage, which comes later, refuses it."""
     rows = hospitals(x=lambda rows, one: rows.noise + outlier * one,
                      stay=lambda rows, one: rows.stay + outlier * one)
     assert checked(rows, with_terms(GLM, "x"), limits)
@@ -102,41 +103,6 @@ def test_a_group_that_is_small_at_each_site_counts_as_a_whole_against_the_highes
     rows = hospitals(x=lambda rows, one: rows.icu + (rows.index < 7))
     with pytest.raises(RefusalError, match="fewer than 10 rows of all sites"):
         checked(rows, analysis, [MASKED, MASKED, Limits(min_pooled=10)])
-
-
-def test_the_sums_before_a_refusal_do_not_depend_on_the_row_that_is_set_apart():
-    def totals(**changes):
-        analysis, seen = defined(with_terms(GLM, "icu", "x")), []
-        rows = hospitals(x=lambda rows, one: rows.icu - one, **changes)
-        steps = [kinds.start(analysis, kinds.rows_of(each, analysis), MASKED) for each in rows]
-        with pytest.raises(RefusalError):
-            while True:
-                seen.append(sum(np.concatenate([part.values for part in each.request.parts[1:]])
-                                for each in steps))
-                total = added([each.request for each in steps])
-                for each in steps:
-                    each.take(total)
-        counted, sketch, by_bucket = seen
-        width = len(analysis.columns) + 1
-        return (counted.tolist(), residues.null_space(sketch.reshape(-1, width) % residues.PRIME).tolist(),
-                by_bucket.sum())
-
-    assert totals() == totals(age=lambda rows, one: rows.age + 7 * one,
-                              stay=lambda rows, one: rows.stay + one)
-
-
-@pytest.mark.parametrize("fault", FAULTS)
-def test_the_rules_of_a_simulation_without_site_files_accept_what_they_accepted(fault):
-    analysis, changes, _ = FAULTS[fault]
-    assert checked(hospitals(**changes), analysis, Limits(checks_design=False)) == ["numbers of rows"]
-
-
-def test_the_check_changes_no_bit_of_a_fit():
-    analysis = {"kind": "glm", "family": "poisson", "outcome": "visits", "terms": ["age", "ward"],
-                "offset": "exposure", "categories": {"ward": ["medical", "surgical", "burns"]}}
-    checked_fit = fitted(tables(1), analysis)._fit
-    del checked_fit["mean"], checked_fit["profiles"]  # which versions 4 and 5 add
-    assert checked_fit == fitted(tables(1), analysis | {"version": 2})._fit
 
 
 class Design:

@@ -20,8 +20,8 @@ from anabranch._questions.disclosure import cohort, order_statistics, row_sets, 
 from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.flow_chart import Flow, further_text
 from anabranch._questions.disclosure.limits import Limits, listed
+from anabranch._questions.disclosure.outliers import Outliers, has_pole
 from anabranch._questions.totals import units
-from anabranch._questions.totals.outliers import Outliers, has_pole
 from anabranch._questions.totals.prepared_query import compared, preparation_of
 from anabranch._questions.totals.program import FitError, Program
 from anabranch._questions.totals.query import Column, Query

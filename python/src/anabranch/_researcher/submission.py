@@ -153,7 +153,7 @@ class Submission:
                                  "the most that a run sends to sites: train fewer or shallower ones")
         members = self._members("evaluation", own)
         known = model.analysis.categories.get(SITE, ())
-        if model.analysis.is_by_site and (new := sorted({*members.sites} - {*known})):
+        if model.analysis.has_site and (new := sorted({*members.sites} - {*known})):
             raise AnabranchError(f"the model of run {label} has {SITE}, and no effect for {', '.join(new)}: "
                                  "choose other sites, or fit it without that term")
         streams = members.can_stream and can_stream(outcomes.LAYOUT, settings)

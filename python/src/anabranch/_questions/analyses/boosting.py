@@ -15,12 +15,12 @@ from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.analyses.bins import Bins, binned, feature_names, features, find_bins
 from anabranch._questions.analyses.definition import BINARY, MULTICLASS, REGRESSION, Analysis
 from anabranch._questions.analyses.design import scales
-from anabranch._questions.analyses.disclosure import Check, column_of
-from anabranch._questions.analyses.relations import View
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.analyses.tree import Splitter, Tree
 from anabranch._questions.disclosure import splits
+from anabranch._questions.disclosure.isolation import column_of
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.relations import View
 from anabranch._questions.totals.program import (
     WIDE_BITS,
     FitError,
@@ -127,7 +127,7 @@ class Boosting:
         return find_bins(self._analysis, self._rows, self._order[:self._training], self._pooled_training,
                          self._limits)
 
-    def _count(self, labels: Array, levels: list[Part]) -> Program[list[Array]]:
+    def _count(self, labels: Array, views: list[View]) -> Program[list[Array]]:
         """Adds up the training and held-out rows, and the labels, once all of them are known to pass."""
         sizes, limits = np.array([self._training, len(self._y) - self._training]), self._limits
         passing = yield from limits.passes(np.append(sizes, labels))
@@ -137,7 +137,9 @@ class Boosting:
         if not passing.all():
             raise RefusalError(f"a value of {self._analysis['outcome']!r} rests on {limits.rule}",
                                "merge the rare values of the outcome, or add sites")
-        return (yield Request("numbers of rows", [counts(sizes), counts(labels), *levels]))
+        if views:
+            yield from limits.require_design(*views)
+        return (yield Request("numbers of rows", [counts(sizes), counts(labels)]))
 
     def _start(self) -> Program[tuple[float, list[float]]]:
         """Returns the first prediction, and the largest units at which no sum of gradients is rounded."""
@@ -146,10 +148,9 @@ class Boosting:
         labels = np.bincount(y.astype(np.intp), minlength=classes) if classes else np.zeros(0)
         limits.require_own(name, labels)
         limits.require_own("validation_fraction", len(self._y) - len(y), HOLD_OUT_MORE)
-        check = Check(self._analysis, limits)
         views = [] if classes else [View([], [column_of(name, y.astype(float))], np.arange(len(y)))]
-        check.require_own(*views)
-        sizes, labels, *levels = yield from self._count(labels, check.parts(*views) if views else [])
+        limits.require_own_design(*views)
+        sizes, labels = yield from self._count(labels, views)
         self._pooled_training, self._pooled_held_out = rows, held_out = sizes.tolist()
         if not rows or self._analysis["validation_fraction"] and not held_out:
             raise FitError("there are no rows to train on, or none to hold out")
@@ -158,7 +159,6 @@ class Boosting:
             if labels.max() == rows:
                 raise FitError(f"{name} has the same value in all rows, so there is nothing to fit")
             return float(np.float32(labels[1] / rows)) if self._objective == BINARY else 0.5, [unit, unit]
-        yield from check.require_pooled(levels, *views)
         (mean, deviation), = yield from scales(iter([(name, y.astype(float))]), rows)
         # Boosting never raises the sum of squares, which bounds the sum of the gradients' magnitudes.
         bound = 2 * rows * (deviation + abs(mean) * 2.0**-23)

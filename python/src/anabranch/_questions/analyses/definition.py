@@ -103,7 +103,7 @@ class Analysis:
 
     def at_sites(self, sites: Sequence[str]) -> Analysis:
         """Gives "@site" its categories. sites: those with complete rows"""
-        if not self.is_by_site:
+        if not self.has_site:
             return self
         listed = self.categories.get(SITE) or sorted(sites)
         if others := sorted(set(sites) - set(listed)):
@@ -115,9 +115,26 @@ class Analysis:
             each for each in listed if each in sites]})
 
     @property
-    def is_by_site(self) -> bool:
-        """Whether the sums show each site's own totals."""
+    def has_site(self) -> bool:
         return SITE in self.columns
+
+    @property
+    def only_adjusts(self) -> bool:
+        """Whether "@site" is a plain term of a GLM, so that each site can keep its intercept to itself."""
+        others = [term for term in self.terms if term != (SITE,)]
+        return (self.kind == GLM and self.version > 5 and 0 < len(others) < len(self.terms)
+                and not any(SITE in term for term in others))
+
+    @property
+    def is_by_site(self) -> bool:
+        """Whether the sums have to show each site's own totals."""
+        return self.has_site and not self.only_adjusts
+
+    def without_site(self) -> Analysis:
+        """The other terms of an analysis that only adjusts for the site."""
+        terms = [term for term in self["terms"] if term.strip() != SITE]
+        return dataclasses.replace(self, options=self.options | {"terms": terms}, categories={
+            name: values for name, values in self.categories.items() if name != SITE})
 
     @property
     def strata(self) -> set[str]:
@@ -218,7 +235,7 @@ class Analysis:
             if set(term) <= self.strata:
                 raise AnabranchError(f"the model is stratified by {':'.join(term)}, which already adjusts "
                                      f"for it: use it only in products such as treated:{term[0]}")
-        if self.is_by_site and self.permission == SHARED_COX:
+        if self.has_site and self.permission == SHARED_COX:
             raise AnabranchError(f"{SITE} needs baseline: stratified")
 
     def _require_labels(self) -> None:

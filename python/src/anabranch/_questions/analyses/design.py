@@ -6,7 +6,7 @@ from __future__ import annotations
 import functools
 import itertools
 import math
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -15,19 +15,21 @@ from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.analyses.coding import Term, codings, require_few
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.disclosure import Check, column_of, require_moderate
-from anabranch._questions.analyses.isolation import Column
-from anabranch._questions.analyses.relations import View
 from anabranch._questions.analyses.rows import Rows, inputs_of
+from anabranch._questions.disclosure.isolation import Column, column_of
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.relations import View
 from anabranch._questions.totals.layout_sums import SITE_BITS
 from anabranch._questions.totals.moments import UNIT_BITS, VALUE_BITS, Moments
 from anabranch._questions.totals.program import FitError, Program, Request, counts
+from anabranch._tables.column_spec import MAX_MAGNITUDE
 from anabranch._tables.derivations import spline_basis
 from anabranch._tables.preparation import SITE
+from anabranch._tables.tables import TableError
 
 CHUNK_VALUES = 1 << 18
 ROW_BITS = 40
+Weights = Callable[[Array], Array]  # returns those of the rows with the given indices
 
 
 class Regressor(NamedTuple):
@@ -77,10 +79,12 @@ def _factors(analysis: Analysis, column: str, has_reference: bool
 
 
 def _pieces(column: str, values: Array, knots: Sequence[float]) -> Iterator[tuple[str, Array]]:
-    """Indicators of the shortest ranges outside which a natural spline with these knots can be 0."""
+    """Columns that are 0 outside the shortest ranges outside which a spline with these knots can be 0."""
     for low, high in [*((-math.inf, each) for each in knots[2:]), *zip(knots, knots[4:], strict=False),
                       *((each, math.inf) for each in knots[:-2])]:
-        yield f"{column} between {low:g} and {high:g}", ((values > low) & (values < high)).astype(float)
+        # Like the spline, it has many values inside the range, so it does not set the other rows apart.
+        yield (f"{column} between {low:g} and {high:g}",
+               ((values > low) & (values < high)) * (2.0 + np.arange(len(values))))
 
 
 class Scale(NamedTuple):
@@ -88,6 +92,11 @@ class Scale(NamedTuple):
 
     mean: float
     deviation: float
+
+
+def require_moderate(name: str, values: Array) -> None:
+    if not (np.abs(values) <= MAX_MAGNITUDE).all():
+        raise TableError(f"{name} has a value beyond {MAX_MAGNITUDE:g}: use a larger unit")
 
 
 def scales(columns: Iterator[tuple[str, Array]], rows: int) -> Program[list[Scale]]:
@@ -111,67 +120,89 @@ def scales(columns: Iterator[tuple[str, Array]], rows: int) -> Program[list[Scal
 class Design:
     """Standardizes the regressors, so that fixed point and the tolerances suit columns of any scale."""
 
-    def __init__(self, analysis: Analysis, rows: Rows, limits: Limits, clusters: Array | None = None
-                 ) -> None:
-        """clusters: the rows of each"""
+    def __init__(self, analysis: Analysis, rows: Rows, limits: Limits) -> None:
         self._analysis, self._rows, self._limits = analysis, rows, limits
         self._regressors = regressors(analysis)
         self.names = [each.name for each in self._regressors]
         self.terms = [Column(each.name, functools.partial(each.values, rows)) for each in self._regressors]
-        self.check = Check(analysis, limits, len(self.names) + 1, clusters)
+        self._cluster = analysis.options.get("cluster") or ""
+        self._cluster_rows = np.unique(rows[self._cluster] if self._cluster else [], return_counts=True)[1]
         self.means = self.deviations = np.zeros(0)
-        self.rows, self.dropped = 0, [0, 0]
-        self._described, self._left_out = rows, 0
+        self.rows = self.clusters = 0  # of all sites
 
-    def describe_only(self, kept: Array, left_out: int) -> None:
-        """Computes the counts and scales of the regressors from some rows. left_out: at all sites"""
-        self._described = Rows({name: values[kept] for name, values in self._rows.columns.items()})
-        self._left_out = left_out
-
-    def require_own(self, responses: Mapping[str, Array]) -> list[list[int]]:
-        """Checks the site's own rows. Returns for each column the rows that differ from 0 and from 1."""
+    def require_own(self, responses: Mapping[str, Array], views: Sequence[View]) -> None:
+        """Checks the site's own rows. views: what the sums of the fit are computed from"""
         own = {tuple(factor for factor in each.factors if factor[0] != SITE) for each in self._regressors}
-        self._limits.require_rows(len(own | {()}) if self._analysis.is_by_site else len(self.names) + 1,
-                                  own=len(self._rows))
-        cells = []
-        for name, values in itertools.chain(self._columns(), responses.items(), self._references()):
+        self._limits.require_rows(len(own | {()}), own=len(self._rows))
+        for name, values in self._checked(responses):
             self._limits.require_varied(name, values)
-            cells.append([int(np.count_nonzero(values != 0)), int(np.count_nonzero(values != 1))])
-        return cells
+        for view in views:
+            for each in view.columns:
+                require_moderate(each.name, each.values(view.rows))
+        self._limits.require_own_design(*views)
+        self._limits.require_own_clusters(self._cluster, self._cluster_rows, len(self.names) + 1)
 
-    def count(self, responses: Mapping[str, Array], more: list[Part], own: Sequence[View],
-              pooled: Sequence[View]) -> Program[list[Array]]:
-        """Checks that no few rows stand out, before a sum has their values. Returns the sums of `more`.
-
-        own, pooled: what to check among the site's rows, and among those of all sites
-        """
-        rows, limits, cells = self._rows, self._limits, self.require_own(responses)
-        self.check.require_own(*own)
-        # The pooled check finds only exact relations, and a logarithm or a ratio would hide one.
-        inputs = [column_of(name, rows[name]) for name in inputs_of(self._analysis)]
-        pooled = [view._replace(terms=[*inputs, *view.terms]) for view in pooled]
-        sizes, others, *totals = yield Request("numbers of rows", [
-            counts([len(rows), *limits.dropped(rows.dropped)]), counts(cells), *more,
-            *self.check.parts(*pooled)])
-        self.rows, *self.dropped = sizes.tolist()
+    def count(self, responses: Mapping[str, Array], views: Sequence[View]) -> Program[None]:
+        """Checks that no few rows stand out, before a sum has their number or their values."""
+        rows, limits = self._rows, self._limits
+        self.require_own(responses, views)
+        sizes, = yield Request("numbers of rows", [counts([len(rows), len(self._cluster_rows)])])
+        self.rows, self.clusters = sizes.tolist()
         limits.require_rows(len(self.names) + 1, pooled=self.rows)
-        # An indicator that is constant in the described rows may still set some of the others apart.
-        limits.require_pooled([*self.names, *responses, *(name for name, _ in self._references())],
-                              np.maximum(others, self._left_out > 0).reshape(-1, 2))
-        if self.rows <= len(self.names) + 1:
-            raise FitError(f"{self.rows} complete rows are too few for {len(self.names) + 1} coefficients")
-        yield from self.check.require_pooled(totals[len(more):], *pooled)
-        return totals[:len(more)]
+        yield from limits.require_columns(self._checked(responses))
+        self.require_more_rows(len(self.names) + 1)
+        yield from self.require_pooled(*views)
+        limits.require_clusters(self._cluster, self._cluster_rows, len(self.names) + 1, self.clusters)
+        self.require_two_clusters()
 
-    def standardize(self, responses: Mapping[str, Array]) -> Program[list[Scale]]:
-        """Returns the scales of the responses."""
-        found = yield from scales(itertools.chain(self._columns(), responses.items()),
-                                  self.rows - self._left_out)
-        self.means, self.deviations = np.array(found[:len(self.names)]).T
-        return found[len(self.names):]
+    def require_pooled(self, *views: View) -> Program[None]:
+        for view in views:
+            if view.within_sites:
+                yield from self._limits.require_varied_within([*self.terms, *view.responses], view.rows)
+        # The check finds only exact relations, and a logarithm or a ratio would hide one.
+        inputs = [column_of(name, self._rows[name]) for name in inputs_of(self._analysis)]
+        yield from self._limits.require_design(*(view._replace(terms=[*inputs, *view.terms])
+                                                 for view in views))
+
+    def require_more_rows(self, coefficients: int) -> None:
+        if self.rows <= coefficients:
+            raise FitError(f"{self.rows} complete rows are too few for {coefficients} coefficients")
+
+    def require_two_clusters(self) -> None:
+        if self._cluster and self.clusters < 2:
+            raise FitError(f"clustered errors need two clusters in {self._cluster}")
+
+    def standardize(self, responses: Mapping[str, Array], weights: Weights | None = None,
+                    groups: Sequence[Array] | None = None) -> Program[list[Scale]]:
+        """Returns the scales of the responses, once the terms have passed `require_low_leverage`."""
+        self.means, self.deviations = np.array((yield from scales(self._columns(), self.rows))).T
+        yield from self.require_low_leverage(weights, groups)
+        return (yield from scales(iter(responses.items()), self.rows)) if responses else []
+
+    def require_low_leverage(self, weights: Weights | None, groups: Sequence[Array] | None) -> Program[None]:
+        """groups: the indices of those rows that share an intercept of their own, if the model has such"""
+        step, weights = CHUNK_VALUES // (len(self.names) + 1), weights or (lambda part: np.ones(len(part)))
+
+        def blocks() -> Iterator[tuple[Array, Array | float]]:
+            for group in [np.arange(len(self._rows))] if groups is None else filter(len, groups):
+                parts = [group[start:start + step] for start in range(0, len(group), step)]
+                if groups is None:
+                    yield from ((self.matrix(part) * np.sqrt(weights(part))[:, None], 1.0) for part in parts)
+                    continue
+                first = self.matrix(group[:1])  # subtracting it makes a constant column exactly 0
+                total = sum(weights(part).sum() for part in parts)
+                mean = sum(weights(part) @ (self.matrix(part) - first) for part in parts) / total
+                for part in parts:
+                    own = weights(part)
+                    yield (self.matrix(part) - first - mean) * np.sqrt(own)[:, None], 1 - own / total
+
+        return self._limits.require_low_leverage(["", *self.names], blocks)
 
     def _columns(self) -> Iterator[tuple[str, Array]]:
-        return ((each.name, each.values(self._described)) for each in self._regressors)
+        return ((each.name, each.values(self._rows)) for each in self._regressors)
+
+    def _checked(self, responses: Mapping[str, Array]) -> Iterator[tuple[str, Array]]:
+        return itertools.chain(self._columns(), responses.items(), self._references())
 
     def _references(self) -> Iterator[tuple[str, Array]]:
         """The sums of a reference category follow from those of the others by subtraction."""
@@ -182,16 +213,16 @@ class Design:
                 if 0 in cell:
                     factors = tuple(zip(term, cell, strict=True))
                     name = ":".join(f"{column}[{categories[column][index]}]" for column, index in factors)
-                    yield name, Regressor(name, factors).values(self._described)
+                    yield name, Regressor(name, factors).values(self._rows)
         for column in self._analysis.columns:
-            yield from _pieces(column, self._described.columns.get(column, np.zeros(0)),
+            yield from _pieces(column, self._rows.columns.get(column, np.zeros(0)),
                                self._analysis.preparation.knots(column))
 
     def chunks(self) -> Iterator[slice]:
         step = CHUNK_VALUES // (len(self.names) + 1)
         return (slice(start, start + step) for start in range(0, len(self._rows), step))
 
-    def matrix(self, part: slice) -> Array:
+    def matrix(self, part: slice | Array) -> Array:
         """The standardized regressors of some rows, after a column of ones."""
         columns = [(each.values(self._rows, part) - mean) / deviation for each, mean, deviation
                    in zip(self._regressors, self.means, self.deviations, strict=True)]

@@ -4,8 +4,9 @@
 from __future__ import annotations
 
 import decimal
+import functools
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -13,8 +14,7 @@ import numpy as np
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.design import Design, regressors, scales
-from anabranch._questions.analyses.disclosure import column_of
+from anabranch._questions.analyses.design import Design, Weights, regressors, scales
 from anabranch._questions.analyses.newton import (
     Evaluation,
     Singular,
@@ -24,10 +24,11 @@ from anabranch._questions.analyses.newton import (
     symmetric,
     upper,
 )
-from anabranch._questions.analyses.relations import View
 from anabranch._questions.analyses.rows import Memory, Rows
+from anabranch._questions.disclosure.isolation import column_of
 from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.totals.program import FitError, Program, add_reals, counts
+from anabranch._questions.disclosure.relations import View
+from anabranch._questions.totals.program import FitError, Program, add_reals
 
 MAX_OFFSET = 60  # whose exponential is within the limit for values
 PERFECT_FIT = 1e-12  # a dispersion below which only rounding errors are left
@@ -71,7 +72,7 @@ FAMILIES: dict[str, Callable[[Array, Array], Fit]] = {
 
 
 def memory(analysis: Analysis) -> Memory:
-    return Memory(8 * (2 * len(analysis.columns) + 8 + 2 * ("weights" in analysis.options)),
+    return Memory(8 * (2 * len(analysis.columns) + 12 + 2 * ("weights" in analysis.options)),
                   300 * len(regressors(analysis)) ** 2)
 
 
@@ -94,136 +95,178 @@ def require_many_clusters(analysis: Analysis, clusters: int, coefficients: int) 
                        "that column as a categorical term")
 
 
-def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
-    return Glm(analysis, rows, limits).fit()
+class Sums(NamedTuple):
+    """A site's part of one evaluation. meat: the products of the scores, or the expected information"""
+
+    deviance: float
+    pearson: float
+    score: Array
+    information: Array
+    meat: Array
 
 
 class Glm:
+    """y, offset, weights: of the site's rows, as they are fitted"""
+
+    design_class = Design
+
     def __init__(self, analysis: Analysis, rows: Rows, limits: Limits) -> None:
         if cluster := analysis["cluster"]:
             order = np.argsort(rows[cluster], kind="stable")
             rows = Rows({name: values[order] for name, values in rows.columns.items()}, rows.dropped)
         self._analysis, self._rows = analysis, rows
-        self._family, self._y = analysis["family"], outcome_of(analysis, rows)
-        self._offset = rows[analysis["offset"]] if analysis["offset"] else np.zeros(len(rows))
-        if analysis["offset"] and self._family != "gaussian":
-            rows.require(analysis["offset"], np.abs(self._offset) <= MAX_OFFSET,
+        self.family, self.y = analysis["family"], outcome_of(analysis, rows)
+        self.offset = rows[analysis["offset"]] if analysis["offset"] else np.zeros(len(rows))
+        if analysis["offset"] and self.family != "gaussian":
+            rows.require(analysis["offset"], np.abs(self.offset) <= MAX_OFFSET,
                          "a logarithm to serve as the offset, such as that of the exposure")
-        self._weights: Array | None = None  # with the pooled mean 1, so that tolerances suit any scale
-        self._mean_weight = self._mean = 1.0
+        self.weights: Array | None = None  # with the pooled mean 1, so that tolerances suit any scale
+        self._mean_weight = self.mean = self._exposure = 1.0
         if weights := analysis.options.get("weights"):
             rows.require(weights, rows[weights] > 0, "positive to serve as the weights")
-            self._weights = rows[weights]
+            self.weights = rows[weights]
         self._clusters = rows[analysis["cluster"]] if analysis["cluster"] else None
-        self._sizes = np.unique([] if self._clusters is None else self._clusters, return_counts=True)[1]
-        self._design = Design(analysis, rows, limits, self._sizes)
+        self.design = self.design_class(analysis, rows, limits)
         self._outcome_scale = 0.0, 1.0  # the center and unit in which a Gaussian outcome is fitted
-        self._has_dispersion = self._family in ("gaussian", "gamma")
+        self._has_dispersion = self.family in ("gaussian", "gamma")
+        self.has_expected_information = self.family == "gamma" and analysis["errors"] == "classical"
+
+    @property
+    def view(self) -> View:
+        """What the sums are computed from."""
+        outcome, others = self._analysis["outcome"], map(self._analysis.options.get, ("offset", "weights"))
+        return View([*self.design.terms, *(column_of(name, self._rows[name]) for name in others if name)],
+                    [column_of(outcome, self._rows[outcome])], np.arange(len(self._rows)))
+
+    def weights_of(self, part: Array | slice) -> Array:
+        return np.ones(len(self.y[part])) if self.weights is None else self.weights[part]
+
+    def require_own(self) -> None:
+        self.design.require_own({self._analysis["outcome"]: self.y}, [self.view])
 
     def fit(self) -> Program[Document]:
-        design = self._design
-        clusters = yield from self._count()
-        if self._clusters is not None and clusters < 2:
-            raise FitError(f"clustered errors need two clusters in {self._analysis['cluster']}")
-        design.check.require_clusters(clusters)
-        self.require_many(clusters)
+        return (yield from self.solve((yield from self.prepare())))
+
+    def prepare(self) -> Program[Array]:
+        """Takes all sums before Newton's method, and returns its start."""
+        yield from self.count()
+        yield from self.standardize(self.weights_of)
         start = yield from self._start()
-        if self._weights is not None:
-            (self._mean_weight, _), = yield from scales(iter([("the weights", self._weights)]), design.rows)
-            self._weights = self._weights / self._mean_weight
-        center, unit = self._outcome_scale
-        names, constant = ["Intercept", *design.names], self._constant()
-        beta, bread, last = yield from newton(lambda at: self._evaluate(at, constant), start, names)
-        (pearson, constants), *matrices = last.more
-        residual_df = design.rows - len(names)
-        dispersion = float(pearson) / residual_df if self._has_dispersion else 1.0
-        if self._analysis["errors"] == "classical":
-            covariance = (inverse(symmetric(matrices[0])) if matrices else bread) * (
-                dispersion if self._has_dispersion else 1 / self._mean_weight)
-        else:
-            covariance = product(product(bread, symmetric(matrices[0])), bread)
-            if clusters:
-                covariance *= clusters / (clusters - 1) * (design.rows - 1) / residual_df
+        yield from self.scale_weights()
+        return start
+
+    def solve(self, start: Array) -> Program[Document]:
+        design, names, (center, unit) = self.design, ["Intercept", *self.design.names], self._outcome_scale
+        beta, bread, last = yield from newton(lambda at: self.add_up(self.sums(at), at), start, names)
         unscale = np.diag(np.append(1, 1 / design.deviations)) * unit
         unscale[0, 1:] = -design.means / design.deviations * unit
         params = product(unscale, beta)
         params[0] += center
-        weight = self._mean_weight
-        return {"names": names, "params": params.tolist(), "nobs": design.rows, "dropped": design.dropped,
+        return {"names": names, "params": params.tolist(), **self.measures(bread, last, unscale, len(names))}
+
+    def slopes(self, beta: Array, bread: Array, last: Evaluation, intercepts: int) -> Document:
+        """The result of a fit from which the intercepts were eliminated."""
+        names, unscale = self.design.names, np.diag(self._outcome_scale[1] / self.design.deviations)
+        return {"names": names, "params": product(unscale, beta).tolist(), "intercepts": intercepts,
+                **self.measures(bread, last, unscale, len(names) + intercepts)}
+
+    def measures(self, bread: Array, last: Evaluation, unscale: Array, coefficients: int) -> Document:
+        design, unit, weight = self.design, self._outcome_scale[1], self._mean_weight
+        (pearson, constants), *matrices = last.more
+        residual_df = design.rows - coefficients
+        dispersion = float(pearson) / residual_df if self._has_dispersion else 1.0
+        if self._analysis["errors"] == "classical":
+            covariance = (inverse(symmetric(matrices[0])) if matrices else bread) * (
+                dispersion if self._has_dispersion else 1 / weight)
+        else:
+            covariance = product(product(bread, symmetric(matrices[0])), bread)
+            if clusters := design.clusters:
+                covariance *= clusters / (clusters - 1) * (design.rows - 1) / residual_df
+        return {"nobs": design.rows,
                 "covariance": product(product(unscale, covariance), unscale.T).tolist(),
                 "deviance": 2 * last.loss * unit * unit * weight,
                 "pearson_chi2": float(pearson) * unit * unit * weight,
                 "scale": dispersion * unit * unit * (weight if self._has_dispersion else 1),
-                "constant": float(constants), "clusters": int(clusters) or None, "mean": self._mean}
+                "constant": float(constants), "clusters": design.clusters or None, "mean": self.mean}
+
+    def count(self) -> Program[None]:
+        """Checks the design."""
+        yield from self.design.count({self._analysis["outcome"]: self.y}, [self.view])
+        self.require_many(self.design.clusters)
 
     def require_many(self, clusters: int) -> None:
-        require_many_clusters(self._analysis, clusters, len(self._design.names) + 1)
+        require_many_clusters(self._analysis, clusters, len(self.design.names) + 1)
 
-    def _count(self) -> Program[int]:
-        """Checks the design. Returns the clusters of all sites."""
-        outcome, others = self._analysis["outcome"], map(self._analysis.options.get, ("offset", "weights"))
-        views = [View([*self._design.terms, *(column_of(name, self._rows[name]) for name in others if name)],
-                      [column_of(outcome, self._y)], np.arange(len(self._rows)))]
-        (clusters,), = yield from self._design.count({outcome: self._y}, [counts([len(self._sizes)])], views,
-                                                     views)
-        return int(clusters)
+    def standardize(self, weights: Weights, groups: Sequence[Array] | None = None) -> Program[None]:
+        """weights, groups: as in `Design.require_low_leverage`"""
+        name = self._analysis["outcome"]
+        if self.family == "gaussian":
+            (center, unit), = yield from self.design.standardize({name: self.y - self.offset}, weights,
+                                                                 groups)
+            self.y, self.offset = (self.y - self.offset - center) / unit, np.zeros(len(self.y))
+            self._outcome_scale, self.mean = (center, unit), center
+            return
+        (self.mean, _), (self._exposure, _) = yield from self.design.standardize(
+            {name: self.y, "the offset": np.exp(self.offset)}, weights, groups)
+        if not 0 < self.mean < (1 if self.family == "binomial" else math.inf):
+            raise FitError(f"{name} is {self.mean:g} in all complete rows, so there is nothing to fit")
+
+    def scale_weights(self) -> Program[None]:
+        if self.weights is not None:
+            (self._mean_weight, _), = yield from scales(iter([("the weights", self.weights)]),
+                                                        self.design.rows)
+            self.weights = self.weights / self._mean_weight
 
     def _start(self) -> Program[Array]:
         """Returns the coefficients of the model without terms, or for counts a better guess."""
-        name, start = self._analysis["outcome"], np.zeros(len(self._design.names) + 1)
-        if self._family == "gaussian":
-            (center, unit), = yield from self._design.standardize({name: self._y - self._offset})
-            self._y, self._offset = (self._y - self._offset - center) / unit, np.zeros(len(self._y))
-            self._outcome_scale, self._mean = (center, unit), center
+        start = np.zeros(len(self.design.names) + 1)
+        if self.family == "gaussian":
             return start
-        (mean, _), (exposure, _) = yield from self._design.standardize(
-            {name: self._y, "the offset": np.exp(self._offset)})
-        if not 0 < mean < (1 if self._family == "binomial" else math.inf):
-            raise FitError(f"{name} is {mean:g} in all complete rows, so there is nothing to fit")
-        self._mean = mean
-        odds = mean / (1 - mean) if self._family == "binomial" else mean
+        odds = self.mean / (1 - self.mean) if self.family == "binomial" else self.mean
         # Unlike that of floats, this logarithm is correctly rounded.
-        start[0] = float(decimal.Decimal(odds / exposure).ln(decimal.Context(20)))
-        return (yield from self._fit_logarithms(start)) if self._family == "poisson" else start
+        start[0] = float(decimal.Decimal(odds / self._exposure).ln(decimal.Context(20)))
+        return (yield from self._fit_logarithms(start)) if self.family == "poisson" else start
 
     def _fit_logarithms(self, null: Array) -> Program[Array]:
         """The usual first step of IRLS. From the null model, Newton's method overshoots at a large count."""
         moments, information = np.zeros(len(null)), np.zeros((len(null), len(null)))
-        for part in self._design.chunks():
-            x, y, offset = self._design.matrix(part), self._y[part], self._offset[part]
+        for part in self.design.chunks():
+            x, y, offset = self.design.matrix(part), self.y[part], self.offset[part]
             mean = (y + np.exp(null[0] + offset)) / 2
             moments += (mean * (np.log(mean) - offset) + y - mean) @ x
             information += (x.T * mean) @ x
         moments, upper_half = yield from add_reals(
             "score and information at the smoothed counts", [moments, upper(information)],
-            [null, self._design.means, self._design.deviations])
+            [null, self.design.means, self.design.deviations])
         try:
             return product(inverse(symmetric(upper_half)), moments)
         except Singular:  # Newton's method names the terms
             return null
 
+    @functools.cached_property
     def _constant(self) -> float:
         """The sum over the outcome that the log-likelihood needs beside the deviance."""
         weights = self._rows[name] if (name := self._analysis.options.get("weights")) else None
-        if self._family == "gamma":
-            return float(np.log(self._y).sum())
-        if self._family != "poisson":
-            return 0.0 if weights is None or self._family == "binomial" else float(np.log(weights).sum()) / 2
-        values, places = np.unique(self._y[self._y > 0], return_inverse=True)
-        times = np.bincount(places, None if weights is None else weights[self._y > 0])
+        if self.family == "gamma":
+            return float(np.log(self.y).sum())
+        if self.family != "poisson":
+            return 0.0 if weights is None or self.family == "binomial" else float(np.log(weights).sum()) / 2
+        values, places = np.unique(self.y[self.y > 0], return_inverse=True)
+        times = np.bincount(places, None if weights is None else weights[self.y > 0])
         return math.fsum(count * (y * math.log(y) - y - math.lgamma(y + 1))
                          for y, count in zip(values, times, strict=True))
 
-    def _evaluate(self, beta: Array, constant: float) -> Program[Evaluation]:
+    def sums(self, beta: Array, origin: Array | None = None) -> Sums:
+        """origin: is subtracted from each row of the standardized regressors"""
         size, errors = len(beta), self._analysis["errors"]
         deviance = pearson = 0.0
         score, information, meat, unfinished = (
             np.zeros(size), np.zeros((size, size)), np.zeros((size, size)), np.zeros(size))
         with np.errstate(all="ignore"):
-            for part in self._design.chunks():
-                x = self._design.matrix(part)
-                fit = FAMILIES[self._family](self._y[part], x @ beta + self._offset[part])
-                weights = 1.0 if self._weights is None else self._weights[part]
+            for part in self.design.chunks():
+                x, weights = self.design.matrix(part), self.weights_of(part)
+                x -= 0 if origin is None else origin
+                fit = FAMILIES[self.family](self.y[part], x @ beta + self.offset[part])
                 fit = Fit(*(each * weights for each in fit))
                 deviance, pearson = deviance + fit.deviance.sum(), pearson + fit.pearson.sum()
                 score += fit.score @ x
@@ -231,14 +274,18 @@ class Glm:
                 if errors != "classical":
                     x, unfinished = self._by_cluster(x * fit.score[:, None], part, unfinished)
                     meat += x.T @ x
-                elif self._family == "gamma":  # its expected information
-                    meat += x.T @ x if self._weights is None else (x.T * weights) @ x
-        matrices = [upper(meat)] if errors != "classical" or self._family == "gamma" else []
+                elif self.has_expected_information:
+                    meat += (x.T * weights) @ x
+        return Sums(deviance, pearson, score, information, meat)
+
+    def add_up(self, own: Sums, beta: Array) -> Program[Evaluation]:
+        has_meat = self._analysis["errors"] != "classical" or self.has_expected_information
         total, score, upper_half, *more = yield from add_reals(
             "deviance, score and information",
-            [deviance, score, upper(information), [pearson, constant], *matrices],
-            [beta, self._design.means, self._design.deviations, self._outcome_scale])
-        dispersion = max(float(total) / self._design.rows, PERFECT_FIT) if self._has_dispersion else 1
+            [own.deviance, own.score, upper(own.information), [own.pearson, self._constant],
+             *[upper(own.meat)] * has_meat],
+            [beta, self.design.means, self.design.deviations, self._outcome_scale])
+        dispersion = max(float(total) / self.design.rows, PERFECT_FIT) if self._has_dispersion else 1
         return Evaluation(float(total) / 2, score, symmetric(upper_half), more, dispersion)
 
     def _by_cluster(self, scores: Array, part: slice, unfinished: Array) -> tuple[Array, Array]:

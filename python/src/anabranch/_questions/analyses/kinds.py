@@ -19,6 +19,7 @@ from anabranch._questions.analyses import (
     kaplan_meier,
     own_analysis,
     selection,
+    site_intercepts,
     table_one,
     unit_check,
     versions,
@@ -44,7 +45,7 @@ from anabranch._tables.tables import chunk_rows
 DERIVED_BYTES = 40  # for each value, while its chunk is read
 _MEMORY = {GLM: glm.memory, COX: cox.memory, KAPLAN_MEIER: kaplan_meier.memory, BOOSTING: boosting.memory,
            TABLE_ONE: table_one.memory, APP: own_analysis.memory}
-_PROGRAMS = {GLM: glm.program, COX: cox.program, KAPLAN_MEIER: kaplan_meier.program,
+_PROGRAMS = {GLM: site_intercepts.program, COX: cox.program, KAPLAN_MEIER: kaplan_meier.program,
              BOOSTING: boosting.program, TABLE_ONE: table_one.program}
 
 
@@ -61,7 +62,7 @@ def with_any_sites(analysis: Analysis) -> Analysis:
 
 
 def limits_for(analysis: Analysis, limits: Limits) -> Limits:
-    return dataclasses.replace(limits, is_masked=False, is_by_site=True) if analysis.is_by_site else limits
+    return limits.by_site() if analysis.is_by_site else limits
 
 
 def rows_of(source: Any, analysis: Analysis, max_memory: int | None = None, memory: AnsweredRows | None = None

@@ -10,14 +10,15 @@ import numpy as np
 from anabranch._base.documents import Document
 from anabranch._questions.analyses.definition import COX, Analysis
 from anabranch._questions.analyses.distributions import chi2_tail
-from anabranch._questions.analyses.reports import analysis_of
+from anabranch._questions.analyses.reports import analysis_of, estimated, of_coefficients
 from anabranch._questions.analyses.site_effects import wald_by_term
 from anabranch._tables.derivations import SPLINE
 from anabranch.errors import AnabranchError
 
 
 def of_terms(document: Document) -> list[Document]:
-    return wald_by_term(analysis_of(document), document["fit"], document.get("df"))
+    fit = document["fit"]
+    return wald_by_term(of_coefficients(analysis_of(document), fit), fit, document.get("df"))
 
 
 def likelihood_ratio(full: Document, restricted: Document) -> tuple[float, float, int]:
@@ -25,7 +26,7 @@ def likelihood_ratio(full: Document, restricted: Document) -> tuple[float, float
     if any(each.options.get("errors", "classical") != "classical" for each in (large, small)):
         raise AnabranchError("a likelihood-ratio test does not hold with robust or clustered errors: use "
                              "wald_test_terms")
-    df = len(full["fit"]["names"]) - len(restricted["fit"]["names"])
+    df = estimated(full["fit"]) - estimated(restricted["fit"])
     _require_nested(large, small, df)
     _require_same_rows(full, restricted, large, small)
     if large.kind != COX and large["family"] == "gamma":  # its log-likelihoods have different dispersions

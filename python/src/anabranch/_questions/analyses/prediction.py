@@ -18,6 +18,7 @@ from anabranch._questions.analyses.bins import feature_names, features
 from anabranch._questions.analyses.definition import BINARY, BOOSTING, GLM, MULTICLASS, Analysis
 from anabranch._questions.analyses.design import regressors
 from anabranch._questions.analyses.rows import Memory, Rows, read_new_rows, read_rows
+from anabranch._questions.analyses.site_intercepts import without_intercepts
 from anabranch._tables.preparation import SITE
 from anabranch._tables.scored_table import Predictions
 from anabranch.errors import AnabranchError
@@ -36,6 +37,9 @@ class FittedModel:
     def of(analysis: Analysis, fit: Document) -> FittedModel:
         """Keeps only what predictions and evaluations need."""
         profiles = {key: fit[key] for key in [unit_check.PROFILES] if key in fit}
+        if "intercepts" in fit:
+            raise AnabranchError(f"this model cannot predict, because {without_intercepts(fit)}. Fit it "
+                                 f"without {SITE} to predict with one intercept")
         if analysis.kind == GLM:
             plain = {**analysis.options, "cluster": None, "errors": "classical"}
             plain.pop("weights", None)
@@ -93,7 +97,7 @@ class FittedModel:
         required = names if analysis.kind == GLM else analysis.responses
         count = len(feature_names(analysis)) if analysis.kind == BOOSTING else 0
         memory = Memory(8 * len(names) + 4 * count + 32 * analysis.options.get("num_class", 1) + 200)
-        if analysis.is_by_site and site not in analysis.categories[SITE]:
+        if analysis.has_site and site not in analysis.categories[SITE]:
             raise ShareableError(f"the model has {SITE}, and no effect for this site: leave this site out")
         rows = read_rows(source, analysis, names, required, memory, max_memory)
         if profiles := self.fit.get(unit_check.PROFILES):

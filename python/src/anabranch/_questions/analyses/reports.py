@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Sequence
 from typing import Any
@@ -26,7 +27,9 @@ from anabranch._questions.analyses.definition import (
     Analysis,
 )
 from anabranch._questions.analyses.distributions import LEAST_P, chi2_tail, critical_value, two_sided
+from anabranch._questions.analyses.site_intercepts import without_intercepts
 from anabranch._questions.disclosure.cohort import having
+from anabranch._questions.disclosure.limits import listed
 from anabranch._questions.totals import flow
 from anabranch._tables.preparation import SITE
 from anabranch.errors import AnabranchError
@@ -78,8 +81,7 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
     if analysis.kind == TABLE_ONE and analysis.version < 6:
         own["notes"] += table_one_report.notes_on_masks(analysis, fit, len(known["sites"]))
     if analysis.kind in (GLM, COX):
-        own = with_conditions(analysis, own | _by_site(analysis, fit, own, len(known["sites"])))
-        own["term_tests"] = site_effects.wald_by_term(analysis, fit, own["df"])
+        own = _regression(analysis, fit, own, len(known["sites"]))
     return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
 
 
@@ -106,20 +108,66 @@ def _flow(analysis: Analysis, fit: Document) -> tuple[list[Document], list[str]]
                        lacks_rows=lacks_rows, complete=complete)
 
 
-def _by_site(analysis: Analysis, fit: Document, own: Document, sites: int) -> Document:
-    found: Document = {}
-    if analysis.is_by_site:
+def _regression(analysis: Analysis, fit: Document, own: Document, sites: int) -> Document:
+    """Adds what GLMs and Cox models have in common."""
+    model, found = of_coefficients(analysis, fit), dict(own)
+    if model.has_site:
         effects, tests = site_effects.of(analysis, fit, own["df"])
         table = _coefficients(effects, own["ratio"], own["df"])
         rows = [dict(zip(("effect", "site"), row.pop("term"), strict=True)) | row
                 for row in table["table"]]
-        found = {"site_effects": rows, "heterogeneity": tests} if rows else {}
+        found |= {"site_effects": rows, "heterogeneity": tests} if rows else {}
     is_adjusted = analysis.options.get("baseline") == "stratified" or any(
         SITE in term and set(term) <= analysis.categories.keys() for term in analysis.terms)
-    if sites > 1 and not is_adjusted:
-        remedy = "use baseline: stratified" if analysis.kind == COX else f'add "{SITE}" to the terms'
-        found["facts"] = [*own["facts"], ["adjusted for the site", f"no: {remedy}"]]
-    return found
+    remedy = "use baseline: stratified" if analysis.kind == COX else f'add "{SITE}" to the terms'
+    if "intercepts" in fit:
+        state = f"yes, but {without_intercepts(fit)}"
+    elif is_adjusted or sites < 2:
+        state = ""
+    elif "adjusted" not in fit:
+        state = f"no: {remedy}"
+    elif "cause" in fit["adjusted"]:
+        state = f"no, and there is no adjusted fit to compare with, because {fit['adjusted']['cause']}"
+    elif moved := _moved(fit):
+        found["table"] = _with_adjusted(analysis, fit, own)
+        state = (f"no: {remedy}. That moves {listed(moved)} by more than one standard error, so the table "
+                 "has both estimates")
+    else:
+        state = f"no: {remedy}. That moves no coefficient by more than its standard error"
+    found["facts"] = [*own["facts"], *[["adjusted for the site", state]] * bool(state)]
+    return with_conditions(model, found) | {"term_tests": site_effects.wald_by_term(model, fit, own["df"])}
+
+
+def of_coefficients(analysis: Analysis, fit: Document) -> Analysis:
+    """The analysis with only those terms whose coefficients the fit has."""
+    return analysis.without_site() if "intercepts" in fit else analysis
+
+
+def estimated(fit: Document) -> int:
+    """The number of coefficients, with the intercepts that the sites have kept to themselves."""
+    return len(fit["names"]) + int(fit.get("intercepts", 0))
+
+
+def _moved(fit: Document) -> list[str]:
+    shifts = np.subtract(fit["adjusted"]["params"], fit["params"][1:])
+    return list(itertools.compress(fit["names"][1:], shifts**2 > np.diagonal(fit["covariance"])[1:]))
+
+
+def _with_adjusted(analysis: Analysis, fit: Document, own: Document) -> list[Document]:
+    """The intercept has no adjusted estimate."""
+    rows = _coefficients(fit["adjusted"], own["ratio"], _df(analysis, fit | fit["adjusted"]))["table"]
+    titles = {"coef": "coef", "std err": "std err"} | (
+        {key: key for key in (own["ratio"], "ratio low", "ratio high")} if own["ratio"]
+        else {"[0.025": "low", "0.975]": "high"})
+    return [row | {f"adjusted {title}": other.get(key) for key, title in titles.items()}
+            for row, other in zip(own["table"], [Document(), *rows], strict=True)]
+
+
+def _df(analysis: Analysis, fit: Document) -> int | None:
+    """Those of a GLM's t tests."""
+    if analysis["family"] != "gaussian":
+        return None
+    return int(fit["clusters"] - 1 if fit["clusters"] else fit["nobs"] - estimated(fit))
 
 
 def printed_lines(rows: Sequence[Document]) -> Lines:
@@ -197,9 +245,8 @@ def _errors(analysis: Analysis, fit: Document) -> str:
 def _glm(analysis: Analysis, fit: Document) -> Document:
     weights, errors = analysis.options.get("weights"), _errors(analysis, fit)
     llf = None if weights and analysis["family"] == "gamma" else _log_likelihood(analysis["family"], fit)
-    aic = None if llf is None else 2 * (len(fit["names"]) - llf)
-    df = None if analysis["family"] != "gaussian" else (
-        fit["clusters"] - 1 if fit["clusters"] else fit["nobs"] - len(fit["names"]))
+    aic = None if llf is None else 2 * (estimated(fit) - llf)
+    df = _df(analysis, fit)
     tests = [["tests and intervals", f"t with {df:,} degrees of freedom"]] if df else []
     is_guessed = errors == "classical" and analysis.version < 5  # later versions default to robust errors
     tests += [["weights", weights + "; sampling weights need errors: robust" * is_guessed]] if weights else []
@@ -262,7 +309,8 @@ def _merged_times(analysis: Analysis, fit: Document) -> tuple[list[list[Any]], l
     return [["times", f"{len(grid):,} times up to {grid[-1]:g}, "
                       f"{merged if len(times) < len(grid) else 'not merged'}"],
             ["largest share of the events at one time", f"{share:.1%}"],
-            ["estimated shift from the exact times", f"{shift:.2f} standard errors"]], notes
+            ["estimated shift from the exact times",
+             f"{'up to ' * (analysis.version > 5)}{shift:.2f} standard errors"]], notes
 
 
 def _kaplan_meier(analysis: Analysis, fit: Document, grouped_sites: Sequence[str]) -> Document:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Estimates how much the grid of times has changed a shared Cox model, from each site's exact times."""
+"""Estimates how much merging the times has changed a shared Cox model, from each site's exact times."""
 
 from __future__ import annotations
 
@@ -8,13 +8,11 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.kaplan_meier import on_grid
 from anabranch._questions.analyses.shared_times import SharedTimes
 
 
 class Baseline(NamedTuple):
-    """A fitted model. x, risk: by row. The rest is by time of the grid.
+    """A fitted model. x, risk: by row. The rest is by merged time.
 
     tied_hazard: the part of the hazard that the time's events miss on average
     means: of x, weighted by the risk
@@ -27,26 +25,61 @@ class Baseline(NamedTuple):
     means: Array
 
 
-def score_change(model: Baseline, shared: SharedTimes, analysis: Analysis, times: Array, events: Array
-                 ) -> Array:
-    """To first order, what the score would gain if each row left the risk set at its exact time."""
-    if not shared.keeps_order and len(shared.ends) < len(shared.events):  # one time has all rows
-        return np.zeros(model.x.shape[1])
-    grid, least = np.array(analysis["times"]), analysis["min_events"]
-    cells, _ = on_grid(times, events, grid)
-    excess, ranked = np.zeros(len(times)), np.ones(len(times))
-    if ranks := _ranks(cells, times, events > 0, least):
-        excess += _excess_by_rank(*ranks, model.hazard[cells], model.tied_hazard[cells], events)
-        ranked = np.maximum(np.bincount(cells, events, len(grid)), 1)[cells]
-    # The order among other sites' events is unknown. The model expects a higher risk to end earlier.
-    unranked = events * (1 / ranked - 1 / np.maximum(shared.events, 1)[cells])
-    is_finer_than_grid = 2 * events @ (times < grid[cells]) >= events.sum()
-    if is_finer_than_grid and np.count_nonzero(unranked) >= least:
-        typical = -np.log1p(-shared.events / (shared.at_risk + 0.5))
-        excess += unranked * model.hazard[cells] * (
-            _mean_share(typical[cells]) - _mean_share(model.risk * model.hazard[cells]))
-    excess *= model.risk
-    return np.asarray(excess @ model.x - np.bincount(cells, excess, len(grid)) @ model.means)
+class Merged(NamedTuple):
+    """A fit on merged times, with the site's exact ones. ends: the merged times. times, events: by row"""
+
+    model: Baseline
+    shared: SharedTimes
+    ends: Array
+    times: Array
+    events: Array
+
+    def moved_rows(self) -> int:
+        """The rows whose place among the events may differ from that on the exact times."""
+        slots = self.shared.slots
+        return int(np.where(self.events > 0, self.times != self.ends[slots],
+                            slots != np.searchsorted(self.ends, self.times, "right") - 1).sum())
+
+    def rows_apart(self) -> int:
+        """The rows outside the largest tie of their cell, which the other sums of the fit could cancel."""
+        ties, sizes = np.unique([2 * self.shared.slots + self.events, self.times], axis=1, return_counts=True)
+        return int(sizes.sum() - np.maximum.reduceat(sizes, np.unique(ties[0], return_index=True)[1]).sum())
+
+    def score_change(self, least: int) -> Array:
+        """To first order, what the score would gain if each row left the risk set at its exact time.
+
+        least: the fewest of the site's events that their ranks may set apart
+        """
+        (model, shared, ends, times, events), cells = self, self.shared.cells
+        hazard, tied_hazard, size = model.hazard[cells], model.tied_hazard[cells], len(ends)
+        # Without events to rank it by, a censored row is placed by its time.
+        starts = np.maximum(ends[cells - 1], 0)
+        shares = np.where(times < ends[cells], (times - starts) / np.maximum(ends[cells] - starts, 1e-300), 1)
+        excess = (1 - events) * _excess_by_rank(shares, shares, hazard, tied_hazard, events)
+        ranked = np.ones(len(times))
+        if ranks := _ranks(cells, times, events > 0, least):
+            own = np.bincount(cells, events, size)[cells]
+            excess = np.where(own > 0, _excess_by_rank(*ranks, hazard, tied_hazard, events), excess)
+            ranked = np.maximum(own, 1)
+        # The order among other sites' events is unknown. The model expects a higher risk to end earlier.
+        if 2 * events @ (times < ends[cells]) >= events.sum():
+            typical = -np.log1p(-shared.events / (shared.at_risk + 0.5))
+            excess += events * (1 / ranked - 1 / np.maximum(shared.events, 1)[cells]) * hazard * (
+                _mean_share(typical[cells]) - _mean_share(model.risk * hazard))
+        # The fit has also moved censored rows to other merged times, and so added risk to those between.
+        total, excess = np.cumsum(model.hazard), excess * model.risk
+        added = np.bincount(shared.slots, model.risk, size) - np.bincount(cells, model.risk, size)
+        return np.asarray((excess + model.risk * (total[shared.slots] - total[cells])) @ model.x - (
+            np.bincount(cells, excess, size) + np.cumsum(added[::-1])[::-1] * model.hazard) @ model.means)
+
+    def unknown_order(self) -> float:
+        """The variance that the order among other sites' events adds to the score. An event's own is 1."""
+        (model, shared, ends, times, events), cells = self, self.shared.cells
+        own = np.bincount(cells, events, len(ends))[cells]
+        # That of a row's rank among all events of its merged time, given its rank among the site's own.
+        variance = (1 - own / np.maximum(shared.events, 1)[cells]) / (6 * (own + 2 - events))
+        is_inside = np.where(events > 0, times != ends[cells], times < ends[cells])
+        return float(np.square(model.risk * model.hazard[cells]) @ (variance * is_inside))
 
 
 def _excess_by_rank(before: Array, after: Array, hazard: Array, tied_hazard: Array, events: Array) -> Array:

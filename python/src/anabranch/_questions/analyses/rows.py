@@ -71,7 +71,7 @@ class Rows:
 
     def at_site(self, analysis: Analysis, site: str) -> Rows:
         """Adds the column "@site" if the analysis has it."""
-        if not analysis.is_by_site:
+        if not analysis.has_site:
             return self
         index = analysis.categories[SITE].index(site) if len(self) else 0
         return dataclasses.replace(self, columns=self.columns | {SITE: np.full(len(self), float(index))})

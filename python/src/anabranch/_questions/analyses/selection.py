@@ -16,7 +16,7 @@ from anabranch._questions.disclosure import cohort, row_sets
 from anabranch._questions.disclosure.cohort import Cohort, Groups, Selection
 from anabranch._questions.disclosure.flow_chart import COMPLETE, Flow
 from anabranch._questions.disclosure.limits import Limits, listed
-from anabranch._questions.totals.outliers import Outliers, has_pole
+from anabranch._questions.disclosure.outliers import Outliers, has_pole
 from anabranch._questions.totals.program import Program
 from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import CHUNK_CELLS

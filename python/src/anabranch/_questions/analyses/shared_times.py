@@ -1,5 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Merges the times of a shared Cox baseline, so that its sums by time show no single rows."""
+"""Merges the times of a shared Cox baseline, so that each of its sums by time is of cells that pass.
+
+The events and the censored rows are divided into intervals separately, because either can be sparse. The
+events of an interval are tied, and the censored rows of an interval leave the risk set together.
+"""
 
 from __future__ import annotations
 
@@ -7,112 +11,78 @@ from typing import NamedTuple
 
 import numpy as np
 
-from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.design import Design
-from anabranch._questions.analyses.relations import View
-from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.limits import MOST_ROWS, Limits
 from anabranch._questions.totals.program import FitError, Program, Request, counts
-from anabranch._questions.totals.small_cells import is_small
 
 
 class SharedTimes(NamedTuple):
-    """censored, events: of all sites at each time of the grid
+    """The merged times, after one without events for the rows that are in no risk set.
 
-    ends: the last index in the grid of each merged time
-    keeps_order: whether the rows of a merged time keep their order on the grid. Otherwise they are tied
+    ends: the index in the grid of each. events, at_risk: of all sites at each
+    cells: for each of the site's rows, the merged time that it lies in
+    slots: the last one at which it counts as at risk
     """
 
-    censored: Array
-    events: Array
     ends: Array
-    keeps_order: bool = False
-
-    @property
-    def at_risk(self) -> Array:
-        return np.cumsum((self.censored + self.events)[::-1])[::-1]
-
-    def merged(self, values: Array) -> Array:
-        return np.asarray(np.diff(np.cumsum(values)[self.ends], prepend=0))
+    events: Array
+    at_risk: Array
+    cells: Array
+    slots: Array
 
 
-def shared_times(analysis: Analysis, design: Design, slots: Array, whole: View, events: Array, limits: Limits
-                 ) -> Program[SharedTimes]:
-    """Also checks the design. slots: the index of each row's time in the grid
-
-    whole: the terms, the time and the event of all rows
-    """
-    if limits.pooled > 1 and not limits.is_masked:
-        raise RefusalError("a shared baseline needs protection.kind=masked, because a site's own sums for "
-                           "each time show single rows",
-                           "set protection.kind=masked, or use baseline: stratified")
-    # The rows of a time have one weight in every sum, so a site's own limit on its counts protects them.
-    if (least := analysis["min_events"]) < limits.pooled and limits.own < limits.pooled:
-        raise RefusalError(f"this site needs min_events of at least {limits.pooled} ({limits.pooled_key})",
-                           "raise min_events")
-    times = len(analysis["times"])
-    cells = np.bincount((events * times + slots).astype(np.intp), minlength=2 * times)
-    design.require_own({analysis["event"]: events})  # before the first sum, while the run can do without it
-    design.check.require_own(whole)
-    limits.require_stated_cells(cells, "a time")
-    total, = yield Request("counts by time", [counts(cells)])
-    censored, observed = total.reshape(2, -1)
-    summed, event = slots >= np.argmax(observed > 0), whole.responses[1:]  # earlier rows are in no risk set
-    if is_small(censored.sum(), least):  # the sums of all rows less those of the events would show them
-        design.describe_only(events > 0, int(censored.sum()))
-        summed, event = events > 0, []
-    part = View(design.terms, [], np.flatnonzero(summed))
-    yield from design.count({}, [], [part], [whole._replace(responses=event), part])
-    return merge(censored, observed, least)
+def shared_times(exact: Array, events: Array, size: int, least: int, limits: Limits) -> Program[SharedTimes]:
+    """exact: the index of each row's time in a grid of this size. least: the events of a merged time"""
+    is_event = events > 0
+    ends, ties = yield from _of_events(np.bincount(exact[is_event], minlength=size), least, limits)
+    cells = np.searchsorted(ends[:-1], exact)
+    slots = cells.copy()
+    slots[~is_event] = yield from _of_censored(exact[~is_event], np.sort(exact[is_event]), ends, size, limits)
+    leaving, = yield Request("counts by merged time", [counts(np.bincount(slots, minlength=len(ends)))])
+    return SharedTimes(ends, ties, np.cumsum(leaving[::-1])[::-1], cells, slots)
 
 
-def merge(censored: Array, events: Array, least: int) -> SharedTimes:
-    """Merges times until no combination of the fit's sums is of fewer than `least` rows.
-
-    See "Versions of analyses" in docs/protocol.md for the reasoning.
-    """
-    if not events.any() or not is_small(np.array([censored, events]), least).any():
-        return SharedTimes(censored, events, np.arange(len(events)))
-    if events.sum() < least:
-        raise FitError(f"a shared baseline needs {least} events (min_events), and there are {events.sum()}")
+def _of_events(own: Array, least: int, limits: Limits) -> Program[tuple[Array, Array]]:
+    starts = np.array([0, *(yield from limits.intervals(own))])
+    total, = yield Request("events by interval", [counts(np.diff(np.append(0, np.cumsum(own))[starts]))])
+    if total.sum() < least:
+        raise FitError(f"a shared baseline needs {least} events (min_events), and there are {total.sum()}")
     # Merging from the end keeps the last times small, where few rows are at risk.
-    starts = len(events) - 1 - np.array(interval_ends(0 * censored, events[::-1], least)[::-1])
-    at_risk = np.cumsum((censored + events)[::-1])[::-1]
-    while 0 < _rows_apart(censored, events, starts, least) < least:
-        if len(starts) == 1:
-            if is_small(censored.sum(), least):
-                raise FitError("nearly all events have one time, so the sums would show the few censored "
-                               "rows: choose finer times")
-            return SharedTimes(censored, events, np.array([len(events) - 1]))
-        hazards = np.add.reduceat(events, starts) / at_risk[starts]
-        starts = np.delete(starts, np.argmin(hazards[:-1] + hazards[1:]) + 1)
-    return SharedTimes(censored, events, np.append(starts[1:], len(events)) - 1, keeps_order=True)
+    ends, ties = list[int](), list[int]()
+    for end, count in zip(starts[:0:-1].tolist(), total[::-1].tolist(), strict=True):
+        if count and (not ties or ties[-1] >= least):
+            ends, ties = [*ends, end - 1], [*ties, 0]
+        if count:
+            ties[-1] += count
+    if ties[-1] < least:
+        ends, ties = ends[:-1], [*ties[:-2], sum(ties[-2:])]
+    # The last interval reaches to the end of the grid, even if its events have one earlier time.
+    first = starts[starts <= ends[0]][-1]
+    single = np.flatnonzero((yield from limits.passes(own[first:ends[0] + 1], if_empty=False, vetoes=False)))
+    ends[0] = int(first + single[-1]) if single.size else ends[0]
+    return np.array([-1, *ends[::-1]]), np.array([0, *ties[::-1]])
 
 
-def _rows_apart(censored: Array, events: Array, starts: Array, least: int) -> int:
-    """Counts the rows outside each time's largest tie of events, and the largest tie of censored rows."""
-    ties = np.bincount(np.cumsum(events > 0), censored)
-    # Without the sum of all rows, only those that leave before the first event cancel: they are in no sum.
-    tied = ties.max() if censored.sum() >= least else ties[0]
-    return int(censored.sum() - tied + events.sum() - np.maximum.reduceat(events, starts).sum())
+def _of_censored(exact: Array, event_times: Array, ends: Array, size: int, limits: Limits) -> Program[Array]:
+    """An interval of censored rows is at risk at a merged time if most of them outlast half its events.
 
-
-def interval_ends(censored: Array, events: Array, least: int) -> list[int]:
-    """Returns the last index of each interval. One has `least` events, and no censored row or as many."""
-    if least == 1:
-        return list(range(len(events)))
-    before = np.cumsum(np.pad([censored, events], ((0, 0), (1, 0))), axis=1).T.tolist()
-
-    def hides_rows(start: int, end: int) -> bool:
-        left, ended = (late - early for early, late in zip(before[start], before[end], strict=True))
-        return bool(ended >= least and not 0 < left < least)
-
-    starts = [0]
-    for end in range(1, len(events)):
-        starts += [end] if hides_rows(starts[-1], end) else []
-    while starts and not hides_rows(starts[-1], len(events)):
-        starts.pop()
-    if not starts:
-        raise FitError(f"a shared baseline needs {least} events, and no censored row or {least} of them")
-    return [end - 1 for end in (*starts[1:], len(events))]
+    exact, event_times: the indices in the grid of the site's censored rows, and of its events in order
+    """
+    limits_of = np.array([0, *(yield from limits.intervals(np.bincount(exact, minlength=size)))])
+    cells = np.searchsorted(ends[:-1], exact)
+    first, reached, last = (np.searchsorted(event_times, each, "right")
+                            for each in (ends[cells - 1], exact, np.append(ends[:-1], size)[cells]))
+    # A site that has no event in a row's interval cannot tell, so the row has no vote.
+    votes = np.where(exact >= ends[cells], 1, np.sign(2 * reached - first - last))
+    # Each pair of an interval and a merged time that overlap needs a decision.
+    lowest, highest = (np.searchsorted(ends[:-1], each) for each in (limits_of[:-1], limits_of[1:] - 1))
+    widths = highest - lowest + 1
+    offsets, owners = np.cumsum(widths) - widths, np.repeat(np.arange(len(widths)), widths)
+    intervals = np.searchsorted(limits_of, exact, "right") - 1
+    pairs = offsets[intervals] + cells - lowest[intervals]
+    rows = np.bincount(pairs, minlength=len(owners))
+    running = np.append(0, np.cumsum(rows))
+    earlier, later = running[:-1] - running[offsets][owners], running[offsets + widths][owners] - running[1:]
+    is_at_risk = yield from limits.is_below(
+        earlier - later - np.bincount(pairs, votes, len(owners)).astype(np.int64), 0, -MOST_ROWS)
+    return np.asarray((lowest - 1 + np.bincount(owners, is_at_risk, len(widths)).astype(np.intp))[intervals])

@@ -14,11 +14,11 @@ from anabranch._base.vectors import Array
 from anabranch._questions.analyses.concordance import pairs
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, Regressor
-from anabranch._questions.analyses.isolation import Column
 from anabranch._questions.analyses.newton import Evaluation, product, symmetric, upper
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood, add_up
 from anabranch._questions.analyses.proportional_hazards import score_tests
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.disclosure.isolation import Column
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 from anabranch.errors import AnabranchError
 
@@ -60,14 +60,15 @@ class Strata:
                             factors)
             yield Column(own.name, lambda part, own=own: own.values(self._rows, part))  # type: ignore[misc]
 
-    def at_risk(self) -> Array:
-        """The rows that are in the risk set of an event."""
-        found = np.zeros(len(self._times), bool)
+    def at_risk(self) -> list[Array]:
+        """For each stratum, the rows that are in the risk set of an event."""
+        found = []
         for part in self._members:
             ends = np.sort(self._times[part][self._events[part] > 0])
             before = 0 if self._entries is None else np.searchsorted(ends, self._entries[part], "right")
-            found[part] = np.searchsorted(ends, self._times[part], "right") > before
-        return np.flatnonzero(found)
+            is_at_risk = np.searchsorted(ends, self._times[part], "right") > before
+            found.append(np.arange(len(self._times))[part][is_at_risk])
+        return found
 
     def begin(self, design: Design) -> None:
         self._matrix, self._state = design.matrix(slice(None)), [design.means, design.deviations, None]

@@ -12,6 +12,8 @@ from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
 from anabranch._questions.analyses.definition import (
     BINARY,
+    COX,
+    GLM,
     KAPLAN_MEIER,
     MULTICLASS,
     SHARED_COX,
@@ -85,10 +87,12 @@ def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limit
         profiles.update(totals)
 
     check = compare()  # which runs only once
+    # The pooled tests of a design can take more sums, and the fit that follows is short.
+    is_regression = analysis.kind in (GLM, COX) and analysis.version > 5
     try:
         request = next(program)
         for step in itertools.count():
-            if step == LATEST:
+            if step == LATEST and not is_regression:
                 yield from check
             request = program.send((yield request))
     except StopIteration as end:

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import dataclasses
 import functools
+import itertools
 from collections.abc import Iterable, Sequence
 
 import numpy as np
@@ -12,16 +13,21 @@ import numpy as np
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
-from anabranch._questions.disclosure import merging
+from anabranch._questions.disclosure import leverage, merging, relations
+from anabranch._questions.disclosure.isolation import Column, isolated
 from anabranch._questions.disclosure.merging import Parts
 from anabranch._questions.disclosure.pooled_test import KEY_BYTES, PooledTest, Range, public_key
+from anabranch._questions.disclosure.relations import View
 from anabranch._questions.disclosure.seat import Seat
-from anabranch._questions.totals.program import Program, Request, counts
+from anabranch._questions.totals.program import WIDE_BITS, Program, Request, add_reals, counts
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL, is_small
 
 FEWEST_SITES = 3  # with two, each could subtract its own rows
+MOST_ROWS = 1 << 29  # of all sites
 ROWS_PER_COEFFICIENT = 3
 MAX_NAMES = 8  # in a refusal
+WIDEST_SEARCH = 100  # the rows of the largest group that the check of a design is sure to look for
+OTHER_ERRORS = "merge small clusters, or use errors: robust"
 CHANGE_TERMS = "leave out a column that the cause names, or merge its rare values"
 
 
@@ -195,10 +201,9 @@ class Limits:
             low[wide], high[wide] = (np.take_along_axis(cuts, place + each, 1) for each in (0, 1))
         return np.asarray((np.take(steps, low) + np.take(steps, high) - 1) / 2 * (low > 0))[:, 0]
 
-    @property
-    def pooled_key(self) -> str:
-        """The key of site.yaml that decides `pooled`."""
-        return "privacy.min_pooled_cell"
+    def by_site(self) -> Limits:
+        """The limits for sums that show the site's own totals, also under masks."""
+        return dataclasses.replace(self, is_masked=False, is_by_site=True)
 
     @property
     def exposure(self) -> str:
@@ -217,9 +222,14 @@ class Limits:
         return RefusalError(f"{cause}, which the site does not permit {self.exposure}",
                             f"{self.hiding}, or {remedy}")
 
-    def pooled_refusal(self, subject: str, remedy: str = CHANGE_TERMS) -> RefusalError:
-        return RefusalError(f"fewer than {self.pooled} rows of all sites are set apart by {subject}, so the "
-                            f"sums would show them ({self.pooled_key})", remedy)
+    def pooled_refusal(self, subject: str, by_sites: bool = False) -> RefusalError:
+        """by_sites: whether too few sites can be the cause as well"""
+        causes, remedy = [f"fewer than {self.pooled} rows of all sites"] * (self.pooled > 1), CHANGE_TERMS
+        if by_sites and self.terms.sites > 1:
+            causes = [f"rows of fewer than {self.terms.sites} sites", *causes]
+            remedy += ". If the sites are too few, all of them can also set privacy.allow_site_totals"
+        return RefusalError(f"{' or '.join(causes)} are set apart by {subject}, so the sums would show them "
+                            "(privacy.min_pooled_cell)", remedy)
 
     def require_own(self, name: str, rows: Array | int, remedy: str = CHANGE_TERMS) -> None:
         """rows: of each group that the column or term sets apart"""
@@ -229,36 +239,123 @@ class Limits:
     def require_varied(self, name: str, values: Array) -> None:
         """The sums of a nearly constant column are those of its few other rows."""
         if self.own > 1 and len(values):
-            middle = np.partition(values, len(values) // 2)[len(values) // 2]
-            common = int((values == middle).sum())
             is_binary = bool(((values == values.min()) | (values == values.max())).all())
-            self.require_own(name, np.array([len(values) - common, common * is_binary]))
+            varied = _varied(values)
+            self.require_own(name, np.array([varied, (len(values) - varied) * is_binary]))
 
-    def require_pooled(self, names: Sequence[str], rows: Iterable[Array], remedy: str = CHANGE_TERMS
-                       ) -> None:
-        """rows: for each name, the sizes of groups that it sets apart"""
-        small = [name for name, own in zip(names, rows, strict=True) if is_small(own, self.pooled).any()]
-        if small:
-            raise self.pooled_refusal(listed(small), remedy)
+    def require_own_design(self, *views: View) -> None:
+        """No combination of the columns may set a few of the site's own rows apart."""
+        for view in views:
+            if found := isolated(view.columns, view.rows, self.own):
+                if not found.names:
+                    raise self.own_refusal("this site has too few rows for these terms to rule out a group "
+                                           f"of fewer than {self.own}", "use fewer terms")
+                raise self.own_refusal(f"{_combination(found.names)} sets fewer than {self.own} of this "
+                                       "site's rows apart")
+
+    def require_columns(self, columns: Iterable[tuple[str, Array]]) -> Program[None]:
+        """Both values of an indicator must pass, and so must the rows in which any other column varies."""
+        names, cells, is_coded = [], [], []
+        for name, values in columns:
+            names.append(name)
+            cells.append([np.count_nonzero(values != 0), np.count_nonzero(values != 1), _varied(values)])
+            is_coded.append(not cells[-1][2] and all(cells[-1][:2]))  # it is constant, but neither 0 nor 1
+        failing = ~(yield from self.passes(np.array(cells), vetoes=False))
+        # An indicator may vary within few sites if it differs between the others.
+        if failing[:, 2].any():
+            failing[:, 2] &= yield from self.terms.test.any_site(np.array(is_coded))
+        if failing.any():
+            raise self.pooled_refusal(listed(list(itertools.compress(names, failing.any(axis=1)))),
+                                      by_sites=True)
+
+    def require_varied_within(self, columns: Sequence[Column], rows: Array) -> Program[None]:
+        """Sums that compare rows only within a site rest on the rows and sites in which a column varies."""
+        passing = yield from self.passes(np.array([_varied(each.values(rows)) for each in columns]),
+                                         vetoes=False)
+        if failing := [each.name for each in itertools.compress(columns, ~passing)]:
+            raise self.pooled_refusal(listed(failing), by_sites=True)
+
+    @property
+    def judge(self) -> relations.Judge:
+        return relations.Judge(self.is_few, lambda own: self.is_below(own, DEFAULT_MIN_CELL),
+                               lambda own: self.is_below(own, 0, -MOST_ROWS))
+
+    def require_design(self, *views: View) -> Program[None]:
+        """No combination of the columns may set a few rows of all sites apart. It adds up no value."""
+        if self.pooled == 1:
+            return
+        tables = [relations.Table(view, min(self.pooled, WIDEST_SEARCH)) for view in views]
+        # One site's common rows usually rule out any small group. A site's own check protects its rows too.
+        is_needed, *suffices = yield from self.terms.test.any_site(
+            np.array([self.own < self.pooled, *(not each.relations.size for each in tables)]))
+        if is_needed and not all(suffices):
+            try:
+                yield from relations.search(list(itertools.compress(tables, np.logical_not(suffices))),
+                                            functools.partial(relations.Candidates, judge=self.judge))
+            except relations.SetApart as found:
+                raise self.pooled_refusal(_combination(found.names)) from None
+
+    def require_low_leverage(self, names: Sequence[str], blocks: leverage.Blocks) -> Program[None]:
+        """A fit passes through a row that nearly alone decides a coefficient, and so shows its outcome."""
+        if self.pooled == 1:
+            return
+        own = leverage.products(blocks, len(names))
+        total, = yield from add_reals("products of the terms", [own], bits=WIDE_BITS)
+        flags = leverage.deciding(blocks, total)
+        if not self.is_masked and self.own > 1:  # the server could fit this site's rows alone
+            flags |= leverage.deciding(blocks, own)
+        if (flags := (yield from self.terms.test.any_site(flags))).any():
+            terms = [name for name in itertools.compress(names, flags) if name]
+            raise RefusalError(f"one row is so far from all others in {_combination(terms)} that the fit "
+                               "would show its outcome", "correct or exclude extreme values, cut the column "
+                               "into categories, or leave out one of two columns that measure the same")
+
+    def require_own_clusters(self, name: str, rows: Array, coefficients: int) -> None:
+        """rows: of each of the site's clusters"""
+        if is_small(rows[rows < self.own].sum(), self.own):
+            raise self.own_refusal(f"the clusters of {name!r} set fewer than {self.own} of this site's rows "
+                                   "apart", OTHER_ERRORS)
+        if not self.is_masked:
+            self.require_clusters(name, rows, coefficients, len(rows))
+
+    def require_clusters(self, name: str, rows: Array, coefficients: int, clusters: int) -> None:
+        """The summed products of few clusters' scores can be solved for each. clusters: in such a sum"""
+        small = rows[rows < self.pooled].sum()
+        # Among large clusters, a few rows are easier to tell apart than among other small ones.
+        few = max(coefficients, self.pooled) * (2 if small < self.pooled else 1)
+        if small and clusters <= few:
+            raise RefusalError(f"a cluster of {name!r} has fewer than {self.pooled} rows, and {few} or fewer "
+                               "clusters cannot hide it (privacy.min_pooled_cell)", OTHER_ERRORS)
+
+    def require_hidden_means(self, rows: int) -> Program[None]:
+        """Sums over all rows less sums within sites leave the spread of the sites' means.
+
+        With two sites that is their difference, and the mean of a tiny site would be a few rows' values.
+        rows: those of this site that add to the sums within sites
+        """
+        if self.terms.sites > 1 and not (yield from self.passes(
+                np.array([rows * (rows >= self.pooled)]), if_empty=False, vetoes=False))[0]:
+            raise RefusalError(f"fewer than {self.terms.sites} sites have {self.pooled} rows and different "
+                               "outcomes, so adjusting for the site would show their totals",
+                               "add sites, or have all of them set privacy.allow_site_totals")
 
     def require_rows(self, coefficients: int, own: int | None = None, pooled: int | None = None) -> None:
         least = ROWS_PER_COEFFICIENT * coefficients
-        if self.pooled > 1 and own and own < least and not self.is_masked:
+        if self.own > 1 and own and own < least and not self.is_masked:
             raise RefusalError(f"this site has fewer than {least} complete rows, which {coefficients} "
                                f"coefficients need {self.exposure}", f"{self.hiding}, or use fewer terms")
         if self.pooled > 1 and pooled is not None and pooled < max(least, self.pooled):
             raise RefusalError(f"all sites together have {pooled} complete rows, and the analysis needs "
                                f"{max(least, self.pooled)}", "use fewer terms, or more sites")
 
-    def dropped(self, rows: int) -> list[int]:
-        """Returns the number of incomplete rows to send, and 1 if it has been raised to the minimum."""
-        return [self.min_cell, 1] if self.min_cell and 0 < rows < self.min_cell else [rows, 0]
 
-    def require_stated_cells(self, cells: Array, what: str) -> None:
-        if is_small(cells, self.min_cell or 1).any():
-            raise RefusalError(f"this site has {what} with fewer than {self.min_cell} events or censored "
-                               "rows (privacy.min_cell)",
-                               "use baseline: stratified, or leave this site out")
+def _varied(values: Array) -> int:
+    """The rows that differ from the median, which is the commonest value if most rows share one."""
+    return len(values) and int((values != np.partition(values, len(values) // 2)[len(values) // 2]).sum())
+
+
+def _combination(names: Sequence[str]) -> str:
+    return f"a combination of {listed(names)}" if names[1:] else listed(names)
 
 
 def _negated(test: Program[Array]) -> Program[Array]:

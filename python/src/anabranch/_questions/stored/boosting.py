@@ -7,12 +7,13 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.analyses import boosting
 from anabranch._questions.analyses.bins import KEY_BITS, Bins, bin_size, edges_of, feature_names
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.relations import View
+from anabranch._questions.stored import design_check
 from anabranch._questions.totals.program import Program, Request, counts
 
 STEP_BITS = 4
@@ -33,10 +34,13 @@ class _Earlier(boosting.Boosting):
             del self._earlier["missing"]
         return fit | self._earlier  # the digest of the result depends on the order of its keys
 
-    def _count(self, labels: Array, levels: list[Part]) -> Program[list[Array]]:
-        sizes, *others = yield Request("numbers of rows", [counts([0] * 4), counts(labels), *levels])
+    def _count(self, labels: Array, views: list[View]) -> Program[list[Array]]:
+        sizes, labels, *levels = yield Request("numbers of rows", [
+            counts([0] * 4), counts(labels), *[design_check.levels(views)] * bool(views)])
         self._earlier["dropped"] = sizes[2:].tolist()
-        return [sizes[:2], *others]
+        if views and sizes[0] and (sizes[1] or not self._analysis["validation_fraction"]):
+            yield from design_check.search(levels[0], views)
+        return [sizes[:2], labels]
 
     def _find_bins(self) -> Program[list[Bins]]:
         """Each sum has divided the crowded intervals of float32 values into 16."""

@@ -8,59 +8,64 @@ import numpy as np
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
-from anabranch._questions.analyses import (
-    cox,
-    glm,
-)
-from anabranch._questions.analyses.definition import (
-    Analysis,
-)
-from anabranch._questions.analyses.design import Design
-from anabranch._questions.analyses.disclosure import LEVELS, Levels
+from anabranch._questions.analyses import cox, glm
+from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.newton import product, symmetric, upper
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.analyses.shared_times import SharedTimes, interval_ends
+from anabranch._questions.analyses.strata import Strata
+from anabranch._questions.disclosure.isolation import column_of
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.relations import View
+from anabranch._questions.stored import shared_baseline
+from anabranch._questions.stored.design_check import LEVELS, CountedDesign, Levels
 from anabranch._questions.stored.steps import without
-from anabranch._questions.totals.program import WIDE_BITS, Program, Request, add_reals, counts
+from anabranch._questions.totals.program import WIDE_BITS, Program, Request, add_reals
 
 
-class _AnyClusters(glm.Glm):
+class _Glm(glm.Glm):
+    design_class = CountedDesign
+    design: CountedDesign
+
     def require_many(self, clusters: int) -> None:
-        """Two clusters were enough."""
+        if self._analysis.version > 4:  # two clusters were enough before
+            super().require_many(clusters)
 
 
 def glm_program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
-    if analysis.version > 4:
-        return glm.program(analysis, rows, limits)
-    program = _AnyClusters(analysis, rows, limits).fit()
+    model = _Glm(analysis, rows, limits)
+    program = _with_dropped(model.fit(), model.design)
     return program if analysis.version > 3 else without("mean", program)
 
 
 def cox_program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
+    design = CountedDesign(analysis, rows, limits)
+    return _with_dropped(shared_baseline.program(analysis, design) if analysis["baseline"] == "shared"
+                         else _stratified(analysis, rows, design), design)
+
+
+def _with_dropped(program: Program[Document], design: CountedDesign) -> Program[Document]:
+    """The digest of a result covers the order of its keys."""
+    fit = list((yield from program).items())
+    place = [key for key, _ in fit].index("nobs") + 1
+    return dict([*fit[:place], ("dropped", design.dropped), *fit[place:]])
+
+
+def _stratified(analysis: Analysis, rows: Rows, design: CountedDesign) -> Program[Document]:
+    own = Strata(analysis, rows, np.zeros(0), np.zeros(0))
+    responses = [column_of(name, rows[name]) for name in map(analysis.options.get, ("time", "event", "entry"))
+                 if name]
+    events, *clusters = yield from design.count_with(1 + ("cluster" in analysis.options), [
+        View(design.terms, responses, np.arange(0)),
+        View([*design.terms, *own.indicators()], [], np.arange(0), within_sites=True)])
+    design.clusters = sum(clusters)
+    design.require_two_clusters()
     if analysis.version > 4:
-        return cox.program(analysis, rows, limits)
-    if analysis["baseline"] != "shared":
-        return _stratified(analysis, rows, limits)
-    if analysis.version == 1:
-        return _first_shared_baseline(analysis, rows, limits)
-    program = cox.shared_baseline(analysis, rows, limits)
-    return program if analysis.version > 2 else without("grouped", program)
-
-
-def _first_shared_baseline(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
-    design, none = Design(analysis, rows, limits), np.zeros(0, np.intp)
-    total, = yield from design.count({analysis["event"]: np.zeros(0)},
-                                     [counts(np.zeros(2 * len(analysis["times"])))], [], [])
-    censored, events = total.reshape(2, -1)
-    shared = SharedTimes(censored, events, np.array(interval_ends(censored, events, analysis["min_events"])))
-    fit, _, _ = yield from cox.fit_shared(analysis, design, shared, none, np.zeros(0))
-    return fit
-
-
-def _stratified(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
-    design, own, events, clusters = yield from cox.count_strata(analysis, rows, limits)
+        glm.require_many_clusters(analysis, design.clusters, len(design.names))
+    cox.require_events(analysis, events)
+    yield from design.standardize({})
     fit, beta, covariance = yield from cox.fit_strata(analysis, design, own, events)
+    if analysis.version > 4:
+        return (yield from cox.with_tests(design, own, fit, beta, covariance))
     if analysis.version < 4:
         return fit
     products = [upper(np.zeros_like(covariance))] if analysis.options.get("errors") else []
@@ -76,7 +81,7 @@ def _stratified(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Docum
             scaled * scaled / covariance.diagonal(), product(scaled[None], trend))).tolist()
     if meat:
         covariance = product(product(covariance, symmetric(meat[0])), covariance)
-    return fit | {"covariance": cox.unscaled(design, covariance), "clusters": clusters or None}
+    return fit | {"covariance": cox.unscaled(design, covariance), "clusters": design.clusters or None}
 
 
 def without_last_parts(program: Program[Document]) -> Program[Document]:

@@ -34,6 +34,10 @@ class Column(NamedTuple):
     values: Callable[[Array], Array]
 
 
+def column_of(name: str, values: Array) -> Column:
+    return Column(name, values.__getitem__)
+
+
 class Isolated(NamedTuple):
     """rows: of one or more small groups. names: of the columns in the combination that sets one of them apart
 

@@ -13,15 +13,32 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import residues
-from anabranch._questions.analyses.isolation import Column, chunks, isolated
-from anabranch._questions.analyses.residues import PRIME
+from anabranch._questions.disclosure import residues
+from anabranch._questions.disclosure.isolation import Column, chunks, isolated
+from anabranch._questions.disclosure.residues import PRIME
 from anabranch._questions.totals.program import Program, Request, counts
-from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 
 MOST_STEPS, MOST_FREQUENT = 12, 40
-# Is given the sizes of some groups, and a function that names the columns which set one of them apart.
-Judge = Callable[[Array, Callable[[int], list[str]]], None]
+TESTED_AT_ONCE = 4096
+Test = Callable[[Array], Program[Array]]
+
+
+class Judge(NamedTuple):
+    """The tests of pooled counts, which take the site's own. The search never adds up a count in the open.
+
+    is_few: whether a group is too small. is_rare: whether a count is below the default limit, or 0
+    """
+
+    is_few: Test
+    is_rare: Test
+    is_negative: Test
+
+
+class SetApart(Exception):
+    """A combination of the columns with these names is constant in all but a few rows."""
+
+    def __init__(self, names: list[str]) -> None:
+        self.names = names
 
 
 class View(NamedTuple):
@@ -40,14 +57,14 @@ class View(NamedTuple):
         return [*self.terms, *self.responses]
 
 
-def search(tables: Sequence[Table], least: int, judge: Judge) -> Program[None]:
-    """least: at least the limit of every site"""
+def search(tables: Sequence[Table], candidates: Callable[[Table, Array], Candidates]) -> Program[None]:
+    """Raises SetApart if it finds a small group."""
     totals = yield Request("random combinations of common rows",
                            [counts(residues.disguised(table.sketch())) for table in tables])
     for table, total in zip(tables, totals, strict=True):
         basis = residues.null_space(total.reshape(-1, table.width) % PRIME)
         if basis.size:
-            yield from _Candidates(table, basis, least, judge).examine()
+            yield from candidates(table, basis).examine()
 
 
 class Table:
@@ -57,7 +74,7 @@ class Table:
     """
 
     def __init__(self, view: View, least: int) -> None:
-        self.view, self.common, self.rare = view, view.rows, view.rows[:0]
+        self.view, self.least, self.common, self.rare = view, least, view.rows, view.rows[:0]
         while found := isolated(view.columns, self.common, least):
             self.common = self.common[~np.isin(self.common, found.rows)]
             self.rare = np.union1d(self.rare, found.rows)
@@ -86,49 +103,60 @@ class Table:
         return _random_sums(span, self.width + 1)
 
 
-class _Candidates:
+class Candidates:
     """The combinations that are 0 in the common rows of all sites. Every small group has one of them.
 
     A sum of a few replaces one of them if it is 0 in more rows, until no such sum is.
     """
 
-    def __init__(self, table: Table, basis: Array, least: int, judge: Judge) -> None:
-        self._table, self._basis, self._least, self._judge = table, basis, least, judge
+    def __init__(self, table: Table, basis: Array, judge: Judge) -> None:
+        self._table, self._basis, self._least, self._judge = table, basis, table.least, judge
         self._values = np.vstack([basis[:0], *(table.values(part, basis)
                                                for part in chunks(table.rare, table.width))])
-        self._buckets = (np.arange(len(self._values)) + residues.secret(1)) % least
+        self._buckets = (np.arange(len(self._values)) + residues.secret(1)) % self._least
 
     def examine(self) -> Program[None]:
         responses = self._basis[self._table.width - len(self._table.view.responses):].any(axis=0)
-        sizes = yield from self._count()
-        if (yield from self._in_buckets(sizes)):
-            sizes = yield from self._count()
-        # The terms come first, so that no count relates the outcome to a row which they set apart.
+        self._ranks, self._is_frequent = yield from self._measure()
+        if (yield from self._in_buckets()):
+            self._ranks, self._is_frequent = yield from self._measure()
+        # The terms come first, so that no test relates the outcome to a row which they set apart.
         for chosen in [~responses, np.ones_like(responses)][:1 + int(responses.any())]:
             for _ in range(MOST_STEPS):
-                active = np.flatnonzero(chosen & sizes.any(axis=0))
-                if len(active) < 2 or not (yield from self._in_pairs(active, sizes)):
+                active = np.flatnonzero(chosen & (self._ranks > 0))
+                if len(active) < 2 or not (yield from self._in_pairs(active)):
                     break
-                sizes = yield from self._count()
+                self._ranks, self._is_frequent = yield from self._measure()
 
-    def _names(self, weights: Array) -> list[str]:
-        return [column.name for column, weight in zip(self._table.columns, weights, strict=True)
-                if weight and column.name]
+    def _require_many(self, sizes: Array, weights: Callable[[int], Array]) -> Program[None]:
+        """weights: of the combination with the given index"""
+        small = np.flatnonzero((yield from _tested(self._judge.is_few, sizes)))
+        if small.size:
+            raise SetApart(min(([column.name for column, weight
+                                 in zip(self._table.columns, weights(index), strict=True)
+                                 if weight and column.name] for index in small[:100].tolist()), key=len))
 
-    def _count(self) -> Program[Array]:
-        """Returns the rows in which each combination is not 0, by bucket."""
-        own = [np.count_nonzero(self._values[self._buckets == each], axis=0) for each in range(self._least)]
-        total, = yield Request("numbers of rows that differ from a relation", [counts(own)], self._basis)
-        sizes = total.reshape(self._least, -1)
-        self._judge(sizes.sum(axis=0), lambda index: self._names(self._basis[:, index]))
-        return sizes
+    def _measure(self) -> Program[tuple[Array, Array]]:
+        """Ranks the combinations by the rows in which they are not 0. Those without any get the rank 0.
 
-    def _in_buckets(self, sizes: Array) -> Program[bool]:
+        Also returns, by bucket and combination, whether there are many such rows.
+        """
+        by_bucket = np.array([np.count_nonzero(self._values[self._buckets == each], axis=0)
+                              for each in range(self._least)])
+        sizes, (early, late) = by_bucket.sum(axis=0), np.triu_indices(by_bucket.shape[1], 1)
+        yield from self._require_many(sizes, lambda index: self._basis[:, index])
+        has_rows, is_smaller = np.split((yield from _tested(
+            self._judge.is_negative, np.append(-sizes, sizes[late] - sizes[early]))), [len(sizes)])
+        is_rare = yield from self._judge.is_rare(by_bucket)
+        ranks = 1 + np.bincount(np.where(is_smaller, early, late), minlength=len(sizes))
+        return ranks * has_rows, ~is_rare
+
+    def _in_buckets(self) -> Program[bool]:
         """Tries the relations between the first and two or three more that hold in a whole bucket.
 
         A small group misses at least one bucket. This step finds any coding if all sites are small.
         """
-        is_frequent = sizes >= DEFAULT_MIN_CELL  # otherwise a relation could be that of a single row
+        is_frequent = self._is_frequent  # otherwise a relation could be that of a single row
         frequent = np.flatnonzero(is_frequent.any(axis=0))[:MOST_FREQUENT].tolist()
         if len(frequent) < 2:
             return False
@@ -151,7 +179,7 @@ class _Candidates:
             for factors in residues.null_space(sums).T.tolist():
                 *others, (last, _) = [each for each in zip(group, factors, strict=True) if each[1]]
                 found.add((last, *itertools.chain(*others, *[(0, 0)] * (more - len(others)))))
-        return bool(found) and (yield from self._try(np.array(sorted(found), np.int64), sizes))
+        return bool(found) and (yield from self._try(np.array(sorted(found), np.int64)))
 
     def _units(self, active: Array) -> Program[list[int]]:
         """Returns each combination's only value other than 0, or 1 if it has several.
@@ -165,29 +193,48 @@ class _Candidates:
                 if weight and value and weight * other % PRIME == other_weight * value % PRIME else 1
                 for (weight, value), (other_weight, other) in (total.reshape(own.shape) % PRIME).tolist()]
 
-    def _in_pairs(self, active: Array, sizes: Array) -> Program[bool]:
+    def _in_pairs(self, active: Array) -> Program[bool]:
         """Tries each sum and difference of two, as they are and in their units."""
         units = yield from self._units(active)
         inverses = list(map(residues.inverse, units))
-        order = np.argsort(sizes.sum(axis=0)[active], kind="stable")
+        order = np.argsort(self._ranks[active], kind="stable")
         return (yield from self._try(np.array([
             (active[first], active[second], factor) for place, first in enumerate(order)
             for second in order[:place] for ratio in [units[first] * inverses[second] % PRIME]
-            for factor in sorted({1, PRIME - 1, ratio, PRIME - ratio})], np.int64), sizes))
+            for factor in sorted({1, PRIME - 1, ratio, PRIME - ratio})], np.int64)))
 
-    def _try(self, changes: Array, sizes: Array) -> Program[bool]:
-        """Counts the rows of each change, and makes the best one to each combination. Returns whether any."""
-        own = [np.count_nonzero(_changed(self._values, part), axis=0)
-               for part in np.array_split(changes, 1 + (len(changes) * len(self._values) >> 17))]
-        found, = yield Request("numbers of rows that differ from further relations",
-                               [counts(np.concatenate(own))], changes)
-        self._judge(found, lambda index: self._names(_changed(self._basis, changes[[index]])[:, 0]))
-        better = np.flatnonzero(found < sizes.sum(axis=0)[changes[:, 0]])
-        better = better[np.argsort(found[better], kind="stable")]
-        best = changes[better[np.unique(changes[better, 0], return_index=True)[1]]]
+    def _try(self, changes: Array) -> Program[bool]:
+        """Makes the best change to each combination. Returns whether there is any."""
+        best = changes[(yield from self._best(changes))]
         for matrix in self._basis, self._values:
             matrix[:, best[:, 0]] = _changed(matrix, best)
         return bool(len(best))
+
+    def _best(self, changes: Array) -> Program[Array]:
+        """For each combination that can have fewer rows, the index of the change that leaves the fewest."""
+        sizes = np.concatenate([np.count_nonzero(_changed(self._values, part), axis=0) for part
+                                in np.array_split(changes, 1 + (len(changes) * len(self._values) >> 17))])
+        yield from self._require_many(sizes, lambda index: _changed(self._basis, changes[[index]])[:, 0])
+        gains = sizes - np.count_nonzero(self._values, axis=0)[changes[:, 0]]
+        left = np.flatnonzero((yield from _tested(self._judge.is_negative, gains)))
+        left = left[np.argsort(changes[left, 0], kind="stable")]
+        while True:  # neighbors with the same combination meet in pairs
+            targets = changes[left, 0]
+            is_even = (np.arange(len(left)) - np.searchsorted(targets, targets)) % 2 == 0
+            pairs = np.flatnonzero(is_even[:-1] & (targets[:-1] == targets[1:]))
+            if not pairs.size:
+                return left
+            later_wins = yield from _tested(self._judge.is_negative,
+                                            sizes[left[pairs + 1]] - sizes[left[pairs]])
+            left = np.delete(left, pairs + ~later_wins)
+
+
+def _tested(test: Test, own: Array) -> Program[Array]:
+    """Tests many counts in several steps, which bounds the memory."""
+    found = [np.zeros(0, bool)]
+    for start in range(0, len(own), TESTED_AT_ONCE):
+        found.append((yield from test(own[start:start + TESTED_AT_ONCE])))
+    return np.concatenate(found)
 
 
 def _random_sums(rows: Array, count: int) -> Array:

@@ -1,0 +1,181 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Adjusts a GLM for the site without a sum that belongs to one site.
+
+For given slopes, each site finds its own best intercept, and adds the score and the information that remain.
+That gives the slopes and the covariance of the model with an indicator for each site.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+
+import numpy as np
+
+from anabranch._base.documents import Document
+from anabranch._base.shareable import RefusalError
+from anabranch._base.vectors import Array
+from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.glm import FAMILIES, Glm, Sums
+from anabranch._questions.analyses.newton import Evaluation, newton
+from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.program import FitError, Program, Request, counts, together
+
+MOST_STEPS = 200
+# Why a model with "@site" has no intercepts.
+NO_CONSENT, SMALL_GROUP, ONE_OUTCOME = "no-consent", "small-group", "one-outcome"
+_CAUSES = {
+    NO_CONSENT: "they would show each site's totals, which all sites must permit (privacy.allow_site_totals)",
+    SMALL_GROUP: "a site's own totals would show a few of its rows, as those of a rare category do",
+    ONE_OUTCOME: "a site has the same outcome in all its rows, so its intercept is infinite"}
+
+
+def without_intercepts(fit: Document) -> str:
+    return f"the sites' intercepts are absent: {_CAUSES[fit['no_intercepts']]}"
+
+
+def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
+    if analysis.only_adjusts:
+        return _adjusted(analysis, rows, limits)
+    if analysis.has_site or len(limits.seat.sites) < 2:
+        return Glm(analysis, rows, limits).fit()
+    return _with_comparison(Glm(analysis, rows, limits), limits)
+
+
+def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
+    """The sites' intercepts are part of the result only if every site can show its own totals."""
+    model, cause = Glm(analysis.without_site(), rows, limits), NO_CONSENT
+    own = OwnIntercept(model, limits)
+    model.require_own()
+    own.require_own()
+    if limits.terms.sites == 1:
+        whole = Glm(analysis, rows, limits.by_site())
+        has_one_outcome, objects = yield from limits.terms.test.any_site(
+            np.array([len(rows) > 0 and not own.rows.size, _refuses(whole.require_own)]))
+        if not (has_one_outcome or objects):
+            return (yield from whole.fit())
+        cause = ONE_OUTCOME if has_one_outcome else SMALL_GROUP
+    yield from model.count()
+    yield from own.count()
+    yield from model.standardize(own.weights(), [own.rows])
+    yield from model.scale_weights()
+    return (yield from own.solve()) | {"no_intercepts": cause}
+
+
+def _with_comparison(model: Glm, limits: Limits) -> Program[Document]:
+    """Adds the adjusted slopes to a pooled fit, or the reason why there are none."""
+    def adjusted(own: OwnIntercept) -> Program[Document]:
+        # A refusal that only this site knows of would end the run.
+        if (yield from limits.terms.test.any_site(np.array([_refuses(own.require_own)])))[0]:
+            return {"cause": "a site's own limits do not permit the adjusted fit"}
+        try:
+            yield from own.count()
+            yield from model.design.require_low_leverage(own.weights(), [own.rows])
+            fit = yield from own.solve()
+        except RefusalError as refusal:
+            return {"cause": refusal.cause}
+        except FitError as problem:
+            return {"cause": str(problem)}
+        return {key: fit[key] for key in ("names", "params", "covariance", "intercepts")}
+
+    own = OwnIntercept(model, limits)
+    start = yield from model.prepare()
+    pooled, second = yield from together([model.solve(start), adjusted(own)])
+    return pooled | {"adjusted": second}
+
+
+def _refuses(check: Callable[[], None]) -> bool:
+    try:
+        check()
+    except RefusalError:
+        return True
+    return False
+
+
+class OwnIntercept:
+    """rows: the indices of all the site's rows, or none if its intercept is infinite, as without events"""
+
+    def __init__(self, model: Glm, limits: Limits) -> None:
+        self._model, self._limits, self._sites = model, limits, 0
+        y, family = model.y, model.family
+        is_finite = family in ("gaussian", "gamma") or y.any() and (family == "poisson" or not y.all())
+        self.rows = np.arange(len(y) * bool(is_finite))
+        self._view = model.view._replace(rows=self.rows, within_sites=True)
+
+    def require_own(self) -> None:
+        self._limits.require_own_design(self._view)
+
+    def count(self) -> Program[None]:
+        """Checks the sums within sites, after the model has checked those of all rows."""
+        design, limits = self._model.design, self._limits
+        yield from limits.require_hidden_means(len(self.rows))
+        (sites,), = yield Request("whether the site has an intercept", [counts([len(self._model.y) > 0])])
+        self._sites = int(sites)
+        limits.require_rows(len(design.names) + self._sites, pooled=design.rows)
+        design.require_more_rows(len(design.names) + self._sites)
+        yield from design.require_pooled(self._view)
+
+    def weights(self) -> Callable[[Array], Array]:
+        """Those of the rows in the first information, so that the check of leverage shows nothing more."""
+        model = self._model
+        if model.family in ("gaussian", "gamma") or not self.rows.size:
+            return model.weights_of
+        intercept = self._best(model.offset)
+        return lambda part: model.weights_of(part) * FAMILIES[model.family](
+            model.y[part], intercept + model.offset[part]).curvature
+
+    def solve(self) -> Program[Document]:
+        design = self._model.design
+        found = yield from newton(self._evaluate, np.zeros(len(design.names)), design.names,
+                                  "constant within each site", design.rows * self._scale())
+        return self._model.slopes(*found, self._sites)
+
+    def _scale(self) -> float:
+        """About the information that a row has."""
+        return self._model.mean if self._model.family == "poisson" else 1.0
+
+    def _evaluate(self, beta: Array) -> Program[Evaluation]:
+        model, size = self._model, len(beta)
+        if not self.rows.size:  # the model fits such a site's rows exactly
+            return model.add_up(Sums(0, 0, np.zeros(size), *np.zeros((2, size, size))), beta)
+        # Subtracting a row makes a column that is constant at this site exactly 0.
+        origin = np.append(0, model.design.matrix(slice(1))[0, 1:])
+        with np.errstate(all="ignore"):
+            intercept = self._best(model.offset + np.concatenate([
+                (model.design.matrix(part) - origin)[:, 1:] @ beta for part in model.design.chunks()]))
+            own = model.sums(np.append(intercept, beta), origin)
+            centering = _centering(own.information)
+            of_meat = _centering(own.meat) if model.has_expected_information else centering
+            return model.add_up(own._replace(
+                score=centering @ own.score, information=centering @ own.information @ centering.T,
+                meat=of_meat @ own.meat @ of_meat.T), beta)
+
+    def _best(self, eta: Array) -> float:
+        """The intercept with the highest likelihood. eta: the rest of each row's linear predictor"""
+        model = self._model
+        y, weights = model.y, model.weights_of(slice(None))
+        if model.family == "gaussian":
+            return float(np.average(y - eta, weights=weights))
+        if model.family == "poisson":
+            return float(np.log(weights @ y / (weights @ np.exp(eta - eta.max()))) - eta.max())
+        if model.family == "gamma":
+            return float(np.log(np.average(y * np.exp(eta.min() - eta), weights=weights)) - eta.min())
+        odds = math.log(weights @ y / (weights @ (1 - y)))
+        low, high, best = odds - eta.max(), odds - eta.min(), odds - eta.mean()
+        for _ in range(MOST_STEPS):  # Newton's method, or bisection where that would leave the interval
+            score = curvature = np.float64(0)
+            for part in model.design.chunks():
+                fit = FAMILIES["binomial"](y[part], best + eta[part])
+                score += weights[part] @ fit.score
+                curvature += weights[part] @ fit.curvature
+            low, high, step = *((best, high) if score > 0 else (low, best)), score / curvature
+            if not abs(step) > 1e-12:
+                break
+            best = best + step if low < best + step < high else (low + high) / 2
+        return float(best)
+
+
+def _centering(products: Array) -> Array:
+    """The matrix that takes the weighted mean off each regressor, and drops the column of ones."""
+    return np.column_stack([-products[0, 1:] / products[0, 0], np.eye(len(products) - 1)])
