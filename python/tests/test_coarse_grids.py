@@ -1,17 +1,13 @@
 # SPDX-License-Identifier: Apache-2.0
 """A survival curve on a grid is close to that of the exact times, or there is no result."""
 
-import json
-
 import numpy as np
 import pytest
-from analysis_sites import defined, fitted, pd, sums_of
+from analysis_sites import fitted, pd
 from tiers import size
 
 from anabranch import AnabranchError
-from anabranch._questions.analyses.reports import report
-from anabranch._questions.analyses.results import result_from
-from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 lifelines = pytest.importorskip("lifelines")
 CURVE = {"kind": "kaplan-meier", "time": "days", "event": "died"}
@@ -26,7 +22,7 @@ def sites_of(rows):
     return {name: rows[index::3] for index, name in enumerate("abc")}
 
 
-def curve_of(rows, every, until, limits=None, **more):
+def curve_of(rows, every, until, limits=NO_LIMITS, **more):
     return fitted(sites_of(rows), CURVE | {"times": {"every": every, "until": until}, **more}, limits)
 
 
@@ -49,20 +45,20 @@ def test_a_grid_that_ends_after_the_follow_up_gives_the_exact_curve_without_a_wa
     assert errors(found, rows)[0].abs().max() < 1e-12
 
 
-def test_that_also_holds_for_a_site_with_min_cell_and_for_a_stored_result():
-    assert "coarse" not in curve_of(one_year(900), 14, 500, Limits(5)).summary()
-    asked = CURVE | {"times": {"every": 14, "until": 500}, "version": 4}
-    stored = report(defined(asked), sums_of(sites_of(one_year()), asked)[0], list("abc"))
-    assert not stored["notes"]
-    assert not result_from(json.loads(json.dumps(stored)) | {"notes": ["the grid is coarse"]}).notes
+@pytest.mark.parametrize("limits", [Limits(), Limits(5)])
+@pytest.mark.parametrize(("every", "until"), [(14, 500), (100, 1000)])
+def test_that_also_holds_for_counts_in_intervals(every, until, limits):
+    found = curve_of(rows := one_year(), every, until, limits)
+    assert not found.notes and errors(found, rows)[0].abs().max() < 0.002
 
 
 @pytest.mark.parametrize("seen", [np.arange(6000) % 1000 + 400, np.where(np.arange(6000) % 3, 420, 1300)],
                          ids=["staggered", "by site"])
-def test_a_wide_last_step_is_no_result_if_rows_leave_before_its_events(seen):
+@pytest.mark.parametrize("limits", [NO_LIMITS, Limits()])
+def test_a_wide_last_step_is_no_result_if_rows_leave_before_its_events(seen, limits):
     rows = followed(np.ceil(np.random.default_rng(2).exponential(3000, 6000)), seen)
     with pytest.raises(AnabranchError, match="too coarse.* choose finer times"):
-        fitted(sites_of(rows), CURVE | {"times": [200, 400, 2000]})
+        fitted(sites_of(rows), CURVE | {"times": [200, 400, 2000]}, limits)
 
 
 @pytest.mark.parametrize("seed", range(size(5, full=60)))
@@ -81,11 +77,12 @@ def test_a_curve_is_within_a_standard_error_of_the_exact_one_or_absent(every, se
     assert error.min() > -1e-12 and (error <= np.maximum(0.01, spread)).all()
 
 
-def test_a_median_that_the_grid_delays_is_no_result():
+@pytest.mark.parametrize("limits", [NO_LIMITS, Limits()])
+def test_a_median_that_the_grid_delays_is_no_result(limits):
     rows = followed(np.ceil(np.random.default_rng(27).exponential(180, 900)), np.inf)
-    assert 0 <= curve_of(rows, 7, 728).medians["all"] - rows.days.median() < 7
+    assert 0 <= curve_of(rows, 7, 728, limits).medians["all"] - rows.days.median() < 7
     with pytest.raises(AnabranchError, match="delayed a median by up to 30"):
-        curve_of(rows, 30, 728)
+        curve_of(rows, 30, 728, limits)
 
 
 def test_times_that_were_recorded_on_the_grid_are_never_too_coarse():
@@ -95,20 +92,17 @@ def test_times_that_were_recorded_on_the_grid_are_never_too_coarse():
     assert found.logrank and not found.notes and "later" not in found.summary()
 
 
-def test_the_log_rank_test_is_absent_if_one_step_has_many_of_the_events():
+def test_the_log_rank_test_between_sites_is_absent_if_one_step_has_many_of_the_events():
     random, arm = np.random.default_rng(4), np.arange(3000) % 2
     rows = followed(np.ceil(random.exponential(3000 * (1 + arm))), 800, arm=arm)
-    found = curve_of(rows, 365, 730, **BY_ARM)
+    found = curve_of(rows, 365, 730, group="@site")
     assert found.logrank is None and "no log-rank test" in found.notes[0] and "chi2" not in found.summary()
-    assert len(found.table) == 4
+    assert len(found.table) == 6
 
 
-def test_the_log_rank_test_is_absent_if_rounding_favors_the_group_that_loses_more_rows():
-    """The arms have the same hazard, and the curves are within 0.01."""
+def test_rounding_does_not_favor_the_group_that_loses_more_rows():
+    """The arms have the same hazard."""
     random, arm = np.random.default_rng(5), np.arange(200_000) % 2
     seen = np.where(arm, random.exponential(200, len(arm)), 800)
     rows = followed(random.exponential(8000, len(arm)), seen, arm=arm)
-    assert curve_of(rows, 30, 360, **BY_ARM).logrank is None
-    exact = lifelines.statistics.multivariate_logrank_test(rows.days.clip(upper=360), arm,
-                                                           rows.died * (rows.days <= 360))
-    assert abs(curve_of(rows, 1, 360, **BY_ARM).logrank["statistic"] ** 0.5 - exact.test_statistic**0.5) < 0.5
+    assert curve_of(rows, 30, 360, **BY_ARM).logrank == curve_of(rows, 1, 360, **BY_ARM).logrank

@@ -27,6 +27,7 @@ class Counts(NamedTuple):
     at_risk: Array
     events: Array
     early: Array
+    is_shown: Array
 
     @staticmethod
     def of(fit: Document, as_sent: bool = False) -> Counts:
@@ -37,7 +38,11 @@ class Counts(NamedTuple):
         censored[:, -1] = np.maximum(censored[:, -1] - fit["outlasting"], 0)
         if "grouping" in fit:  # the bounds of a grouped curve include the effect of its last step
             censored[_is_last(at_risk)] = 0
-        return Counts(at_risk, events, censored * (at_risk >= FEW_AT_RISK))
+        is_shown = np.full(events.shape, "counts" not in fit)
+        for own, counts in zip(is_shown, fit.get("counts", ()), strict=False):
+            for start, end in counts["shown"]:
+                own[start:end] = True
+        return Counts(at_risk, events, censored * (at_risk >= FEW_AT_RISK), is_shown)
 
     def fewest_at_risk(self) -> Array:
         """All rows leave in a curve's last step, so the opposite order would always bring it down to 0.
@@ -52,7 +57,7 @@ class Counts(NamedTuple):
                                                for rows in (self.at_risk, self.fewest_at_risk()))
         excess = survival - lowest
         tolerated = np.maximum(np.maximum(errors, wider), LEAST_ERROR)
-        return float(excess[excess > tolerated].max(initial=0))
+        return float(excess[(excess > tolerated) & self.is_shown].max(initial=0))
 
 
 def require_fine(grid: Array, fit: Document, leaving_early: Callable[[int, Array], Program[Array]]
@@ -66,8 +71,9 @@ def require_fine(grid: Array, fit: Document, leaving_early: Callable[[int, Array
     if excess := min(pooled.excess(), Counts.of(fit, as_sent=True).excess()):
         raise FitError(f"the grid of times is too coarse, because rounding up can have raised a curve by "
                        f"{excess:.3f}, which is more than its standard error: {_REMEDY}")
-    for survival, errors in zip(*_estimate(pooled.at_risk, pooled.events), strict=True):
-        if step := _delay(grid, survival, errors):
+    for survival, errors, is_shown in zip(*_estimate(pooled.at_risk, pooled.events), pooled.is_shown,
+                                          strict=True):
+        if is_shown[np.argmax(survival <= 0.5 + 1e-12)] and (step := _delay(grid, survival, errors)):
             raise FitError("the grid of times is too coarse, because rounding up can have delayed a median "
                            f"by up to {step:g}: {_REMEDY}")
 

@@ -12,7 +12,7 @@ import numpy as np
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses import strata
-from anabranch._questions.analyses.curves import LARGE_SHARE
+from anabranch._questions.analyses.curve_statistics import LARGE_SHARE
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, regressors
 from anabranch._questions.analyses.glm import require_many_clusters

@@ -12,7 +12,7 @@ from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 
 MANY_AT_RISK = 0.25  # of a group. With fewer, single rows can move its curve so far that a bound says little
-EVENTS_PER_MARGIN = 8  # with more, the log-rank test keeps its level; see test_grouped_curves.py
+EVENTS_PER_MARGIN = 8  # with more, the log-rank test keeps its level
 
 
 class Bounds:

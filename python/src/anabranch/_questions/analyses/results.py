@@ -18,7 +18,7 @@ from anabranch._base.tabulation import aligned, lines_of, write_csv
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses import forest_plot, model_tests
 from anabranch._questions.analyses.bins import feature_names
-from anabranch._questions.analyses.curves import median
+from anabranch._questions.analyses.curve_statistics import median
 from anabranch._questions.analyses.definition import (
     APP,
     BOOSTING,
@@ -219,19 +219,21 @@ class RegressionResult(AnalysisResult):
 class SurvivalResult(AnalysisResult):
     """The result of `kaplan-meier`. Its `table` has each group's curve with a 95% interval.
 
-    If sites have grouped times, the table also has the columns "exact_min" and "exact_max". The curve of the
-    exact rows is between them at each time of the grid, from that row until the next one.
+    Events and censored rows are counted in intervals, and each count is in the row at which its interval
+    ends. The rows in between are marked "interpolated". A number that is absent is NaN, and `summary` says
+    at which times each curve has a value. The plain tables of a simulation give exact counts at every time.
 
     Attributes:
-        medians: The median survival time of each group, or None where the curve stays above one half.
-        median_intervals: The limits of each median's 95% interval, with None for one that is not reached.
-        logrank: A dict with the "statistic", "df" and "pvalue" of the log-rank test. It is None unless two
-            groups can be compared on this grid of times.
-        grouped_sites: The names of the sites that have grouped times to keep their `privacy.min_cell`.
-        error_bounds: For each group that has a curve, the most by which it can differ from that of the exact
-            rows at any time of the grid. It is empty unless sites have grouped times.
-        median_bounds: For the same groups, the earliest and the latest that the median of the exact rows can
-            be, with None for a limit that is not reached.
+        medians: The median survival time of each group. It is None if the curve stays above one half, or
+            has no value where it passes one half.
+        median_intervals: The limits of each median's 95% interval, each of which can be None in the same way.
+        logrank: A dict with the "statistic", "df" and "pvalue" of the log-rank test, which is stratified by
+            site. It is None unless two groups can be compared.
+        grouped_sites: In a stored result of release 0.5, the names of the sites that have grouped times. Its
+            table then has the range of the exact curve in the columns "exact_min" and "exact_max".
+        error_bounds: In such a result, the most by which each group's curve can differ from the exact one.
+        median_bounds: In such a result, the earliest and the latest that each exact median can be, with None
+            for a limit that is not reached.
     """
 
     def __init__(self, document: Document) -> None:

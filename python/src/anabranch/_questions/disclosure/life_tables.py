@@ -1,9 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Counts a group's events and censored rows in intervals that pass, and estimates where they lie in those."""
+"""Counts a group's events and censored rows in intervals that pass, and estimates where they lie in those.
+
+The estimates follow from these counts and from the outcomes of pooled tests, so they show nothing else.
+"""
 
 from __future__ import annotations
 
+import collections
 import itertools
+import math
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -14,85 +19,213 @@ from anabranch._base.vectors import Array
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import Program, Request, counts, together
 
-# A curve ends where the few rows that have no known place could move it further than this. In a small group
-# that is so from the start, and the curve ends where one row weighs this many times as much as at first.
-TOLERANCE, WEIGHT = 0.02, 4
+# A curve has a value where its margin is at most the tolerance, which keeps the error within 0.02. In a small
+# group, the margin may be about the standard error, but no more than this many of the group's rows.
+TOLERANCE, MOST_ROWS = 0.014, 12
 
 
 class LifeTable(NamedTuple):
     """spread: the estimated censored rows and events at each time
 
+    margins: about how far the curve of these estimates can be from the exact one
     counts: the "rows", and for "events" and for "censored" the end of each interval with its exact count.
-        "last" is the number of times that the curve has
+        "shown" has the start and end of each stretch of times in which the curve is close to the exact one
     """
 
-    rows: int
     spread: Array
+    margins: Array
     counts: Document
+
+
+class _Expected(NamedTuple):
+    """By time: the rows that the crowded ranges must have, those that are likely besides, and the peaks."""
+
+    fewest: Array
+    further: Array
+    is_peak: Array
+
+
+class _Placed(NamedTuple):
+    """The rows of one status. knots: the times before which their number is counted or compared
+
+    doubt: at each time, about how many rows may be on the wrong side of it
+    """
+
+    spread: Array
+    knots: Array
+    doubt: Array
 
 
 def life_table(cells: Array, limits: Limits) -> Program[LifeTable]:
     """cells: the site's censored rows and events at each time. The group's size must have passed"""
-    times = cells.shape[1]
     if limits.is_off:
         total, = yield Request("counts by time", [counts(cells)])
         total = total.reshape(cells.shape)
-        ends = (np.flatnonzero(total.any(axis=0)) + 1).tolist()
-        exact = [[(end, int(each[end - 1])) for end in ends] for each in total]
-        return _table(int(total.sum()), total.astype(float), exact, ends[-1] if ends else 0)
-    (rows,), = yield Request("the rows of the group", [counts([cells.sum()])])
-    shows_censored, shows_events = yield from limits.passes(cells.sum(axis=1))
-    if not (rows and shows_events):
-        return _table(int(rows), np.zeros(cells.shape), [[], []], 0)
-    ends, *ranges = yield from together([limits.intervals(cells[1]),  # type: ignore[list-item]
-                                         *map(limits.crowded_ranges, cells)])
-    steps = ends or (yield from limits.intervals(cells[0]))
-    # Where the intervals of both end together, the number at risk is known.
-    coarser = shows_censored and (yield from limits.intervals(np.add.reduceat(cells[0], [0, *steps[:-1]])))
-    # The last events stay with a few censored rows, which the group's size would otherwise give away.
-    counted = [[steps[each - 1] for each in coarser] or steps, steps] if shows_censored else [[], steps[:-1]]
-    totals = yield Request("counts by interval", [counts(np.diff(np.append(0, np.cumsum(own))[[0, *at]]))
-                                                  for own, at in zip(cells, counted, strict=True)])
-    exact = [list(zip(at, total.tolist(), strict=True)) for at, total in zip(counted, totals, strict=True)]
-    end = max((int(each[-1, 1]) for each in ranges if len(each)), default=steps[-2] if steps[1:] else 0)
-    spread = np.array((yield from together(
-        _spread(*each, min(end, times - 1), int(rows), limits)
-        for each in zip(cells, ranges, exact, strict=True))))
-    if not shows_censored:
-        end = min(end, steps[-2] if steps[1:] else 0)
-        spread[0, -1] = max(rows - spread[:, :-1].sum(), 0)
-    at_risk = np.maximum(rows - np.append(0, np.cumsum(spread.sum(axis=0))[:-1]), 1e-9)
-    weight = np.append(1, np.cumprod(np.maximum(1 - spread[1] / at_risk, 0))[:-1]) / at_risk
-    is_sound = (weight <= max(TOLERANCE / limits.pooled, WEIGHT / rows)) & (at_risk >= limits.pooled)
-    return _table(int(rows), spread, exact, min(end, int(np.argmin(np.append(is_sound, False)))))
+        ends = np.flatnonzero(total.any(axis=0))
+        return _table(int(total.sum()), total.astype(float), [ends + 1] * 2, total[:, ends],
+                      np.arange(cells.shape[1]) <= ends.max(initial=-1))
+    size, (shows_censored, shows_events) = yield from together([_total(cells.sum(keepdims=True)),
+                                                                limits.passes(cells.sum(axis=1))])
+    if not ((rows := int(size[0])) and shows_events):
+        return _table(rows, np.zeros(cells.shape), [], [], np.zeros(0, bool))
+    ranges = yield from together(map(limits.crowded_ranges, cells))
+    counted = yield from _intervals(cells, ranges, bool(shows_censored), limits)
+    totals = yield from together(_total(_between(*each)) for each in zip(cells, counted, strict=True))
+    # Beside a few censored rows, even an estimate of the last events would give their number away.
+    end = cells.shape[1] if shows_censored or len(ranges[0]) else max(counted[1], default=0)
+    ranges[1] = ranges[1][ranges[1][:, 1] <= end]
+    placed = yield from together(_placed(*each, rows, limits)
+                                 for each in zip(cells, ranges, counted, totals, strict=True))
+    spread = _while_at_risk(placed, rows, limits.pooled)
+    margins, is_close = _margins(spread, placed[0].doubt, placed[1].doubt, limits.pooled)
+    return _table(rows, spread, counted, totals, is_close[:end], margins)
 
 
-def _table(rows: int, spread: Array, exact: Sequence[Sequence[tuple[int, int]]], last: int) -> LifeTable:
-    censored, events = (list(map(list, each)) for each in exact)
-    return LifeTable(rows, spread, {"rows": rows, "censored": censored, "events": events, "last": last})
+def _table(rows: int, spread: Array, ends: Sequence[Sequence[int] | Array], totals: Sequence[Array] | Array,
+           is_shown: Array, margins: Array | None = None) -> LifeTable:
+    censored, events = [np.column_stack(each).astype(int).tolist()
+                        for each in zip(ends, totals, strict=True)] or ([], [])
+    shown = np.flatnonzero(np.diff(is_shown, prepend=False, append=False)).reshape(-1, 2).tolist()
+    return LifeTable(spread, np.zeros(spread.shape[1]) if margins is None else margins,
+                     {"rows": rows, "censored": censored, "events": events, "shown": shown})
 
 
-def _spread(own: Array, ranges: Array, exact: Sequence[tuple[int, int]], end: int, rows: int, limits: Limits
-            ) -> Program[Array]:
-    """Divides each interval's count among its times.
+def resolution(rows: int, limits: Limits) -> int:
+    """The step in which a group's counts are compared. It is a small part of the standard error."""
+    return max(limits.pooled, math.isqrt(rows) // 6)
 
-    A crowded range of several times has only a few more rows than the limit, because both halves have fewer.
+
+def _total(own: Array) -> Program[Array]:
+    return (yield Request("counts by interval", [counts(own)]))[0]
+
+
+def _before(values: Array) -> Array:
+    """The sum before each time, and then that of all."""
+    return np.append(0, np.cumsum(values))
+
+
+def _between(values: Array, ends: Sequence[int] | Array) -> Array:
+    return np.diff(_before(values)[[0, *ends]])
+
+
+def _intervals(cells: Array, ranges: Sequence[Array], shows_censored: bool, limits: Limits
+               ) -> Program[list[list[int]]]:
+    """Returns the ends of the intervals in which the censored rows and the events are counted."""
+    def passing(status: int, candidates: Sequence[int]) -> Program[list[int]]:
+        # Each tested part has a whole crowded range. Otherwise, its sites could show that it has one row.
+        ends, starts = [0], ranges[status][:, 0]
+        for end in candidates:
+            first = int(np.searchsorted(starts, ends[-1]))
+            if first < len(starts) and ranges[status][first, 1] <= end <= starts[-1]:
+                ends.append(end)
+        ends = [*ends[1:], cells.shape[1]]
+        return [ends[each - 1] for each in (yield from limits.intervals(_between(cells[status], ends)))]
+
+    if not len(ranges[1]):
+        return [(yield from passing(0, ranges[0][:, 1].tolist()))] * 2
+    steps = yield from passing(1, ranges[1][:, 1].tolist())
+    if shows_censored:  # where the intervals of both end together, the number at risk is known
+        return [(yield from passing(0, steps)) if len(ranges[0]) else steps, steps]
+    # The last events stay with the censored rows, which the group's size would otherwise give away. Six rows
+    # would still be five events and one censored row, so more intervals stay until the total leaves room.
+    starts = np.array([0, *steps[:-1]])
+    fewest = limits.pooled * (len(ranges[1]) - np.searchsorted(ranges[1][:, 0], starts) + 1) - 2
+    is_tight = yield from limits.is_below(cells.sum() - _before(cells[1])[starts], fewest)
+    return [[], steps[:max(len(steps) - 1 - int(is_tight.sum()), 0)]]
+
+
+def _placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: int, limits: Limits
+            ) -> Program[_Placed]:
+    """Divides each interval's count among its times. The times after the last interval have no count."""
+    edges, reached, least = np.array([0, *ends]), _before(totals), limits.pooled
+    expected = _expected(ranges, len(own), least)
+    guess = _before(_scaled(expected, edges, reached))
+    # An interval has many crowded ranges if one of three sites is small, or has a veto.
+    inner = np.setdiff1d(ranges[:-1 if edges[-1] == len(own) else None, 1], edges)
+    interval = np.searchsorted(edges, inner) - 1
+    most, step = np.append(totals, rows - reached[-1])[interval], resolution(rows, limits)
+    low, high = yield from limits.rough(_before(own)[inner] - _before(own)[edges[interval]], most, step)
+    knots = np.append(edges, inner)
+    values = np.append(reached, np.clip(guess[inner], reached[interval] + low, reached[interval] + high))
+    slack = np.append(np.zeros(len(edges)), np.maximum(high - low + 1 - least, 0) / 2)
+    knots, values, slack = (each[np.argsort(knots)] for each in (knots, values, slack))
+    spread = _scaled(expected, knots, values)
+    # Nothing tells where the rows between the crowded ranges are.
+    loose = np.where(expected.fewest > 0, 0, np.maximum(spread, expected.further))
+    doubt = (np.maximum(0.6 * least, 0.8 * _between(loose, [*knots[1:], len(own)]))
+             + np.maximum(slack, np.append(slack[1:], 0)))
+    doubt = doubt[np.searchsorted(knots, np.arange(len(own)), "right") - 1]
+    doubt[edges[1:] - 1] = 0
+    return _Placed(spread, knots, doubt)
+
+
+def _expected(ranges: Array, times: int, least: int) -> _Expected:
+    """A crowded range of several times has only a few more rows than the limit, as both halves have fewer.
+
     A single time can have any number, such as at the end of one site's follow-up.
     """
-    ends, totals = np.array([*exact, (len(own) + 1, 0)]).T
-    interval, least = np.searchsorted(ends, ranges[:, 0], "right"), limits.pooled
-    is_alone = (np.bincount(interval, minlength=len(ends))[interval] == 1) & (interval < len(exact))
-    is_single = np.diff(ranges)[:, 0] == 1
-    sizes = np.where(is_single & is_alone, totals[interval], 1.25 * least)
-    sizes[is_single & ~is_alone] = yield from limits.rough(own[ranges[is_single & ~is_alone, 0]], rows)
-    density, reached = np.zeros(len(own)), 0
-    for (start, stop), size in zip(ranges.tolist(), sizes.tolist(), strict=True):
-        density[start:stop] = size / (stop - start)
-        density[reached:start] = min(density[start], 0.75 * (least - 1) / max(start - reached, 1))
-        reached = stop
-    density[reached:end] = (least - 1) / 2 / max(end - reached, 1)
-    for (start, stop), (_, count) in zip(itertools.pairwise([0, *ends]), exact, strict=False):
-        if not (part := density[start:stop]).any():
-            part[:max(min(end, stop) - start, 1)] = 1
-        part *= count / part.sum()
-    return density
+    fewest, further, is_peak = np.zeros(times), np.zeros(times), np.zeros(times, bool)
+    for start, stop in ranges.tolist():
+        fewest[start:stop], is_peak[start] = least / (stop - start), stop - start == 1
+    crowded, gaps, tested = _before(fewest > 0).tolist(), collections.defaultdict(list), [(0, times)]
+    while tested:  # as `crowded_ranges` halves them. Each part of a gap has failed, so it has a few rows
+        start, stop = tested.pop()
+        if not (within := crowded[stop] - crowded[start]):
+            gaps[crowded[start]].append((start, stop))
+        elif within < stop - start:
+            tested += [(start, (start + stop) // 2), ((start + stop) // 2, stop)]
+    for parts in gaps.values():
+        widest = max(stop - start for start, stop in parts)
+        for start, stop in parts:
+            further[start:stop] = 0.4 * least / math.sqrt(widest * (stop - start))
+    return _Expected(fewest, further + fewest / 5, is_peak)
+
+
+def _scaled(expected: _Expected, knots: Array, reached: Array) -> Array:
+    """Gives the times between two knots their number of rows. Any peaks take what exceeds the expectation."""
+    found = expected.fewest + expected.further
+    for (start, stop), count in zip(itertools.pairwise(knots.tolist()), np.diff(reached).tolist(),
+                                    strict=True):
+        fewest, further, peaks = (each[start:stop] for each in expected)
+        certain, likely = math.fsum(fewest), math.fsum(further)
+        if count > certain + likely and peaks.any():
+            found[start:stop][peaks] += (count - certain - likely) / peaks.sum()
+        else:
+            found[start:stop] = (fewest * (count / certain if count < certain else 1)
+                                 + further * (max(count - certain, 0) / likely if likely else 0))
+    return found
+
+
+def _at_risk(spread: Array, rows: float) -> Array:
+    return np.asarray(np.maximum(rows - _before(spread[0] + spread[1])[:-1], 1e-9))
+
+
+def _while_at_risk(placed: Sequence[_Placed], rows: int, least: int) -> Array:
+    """Moves rows away from the times at which few are at risk, and censors the last few together."""
+    spread = np.array([each.spread for each in placed])
+    at_risk = _at_risk(spread, rows)
+    for own, (_, knots, _) in zip(spread, placed, strict=True):
+        weighted = _Expected(np.zeros(len(own)), own * at_risk, np.zeros(len(own), bool))
+        own[:knots[-1]] = _scaled(weighted, knots, _before(own)[knots])[:knots[-1]]
+    at_risk = _at_risk(spread, rows)
+    last = max(int((at_risk >= least).sum()) - 1, 0)
+    spread[:, last + 1:] = 0
+    spread[1, last] = min(spread[1, last], at_risk[last]) * (last < len(at_risk) - 1)
+    spread[0, last] = at_risk[last] - spread[1, last]
+    return spread
+
+
+def _margins(spread: Array, censored_doubt: Array, event_doubt: Array, least: int) -> tuple[Array, Array]:
+    """Returns how far the rows without a known place move the curve, and where that is little enough."""
+    at_risk, events = _at_risk(spread, rows := np.cumsum(spread)[-1]), spread[1]
+    survival = np.cumprod(np.maximum(1 - events / at_risk, 0))
+    greenwood = events / (at_risk * np.maximum(at_risk - events, 1))
+    weight = np.append(1, survival[:-1]) / at_risk  # by which one event lowers the curve
+    left, ended = (np.append(0, each[:-1]) for each in (censored_doubt, event_doubt))
+    # An event on the wrong side of many censored rows has the wrong weight from then on.
+    lasting = np.cumsum(np.square(ended * np.diff(weight, prepend=0)))
+    margins = np.sqrt(np.square(event_doubt * weight) + lasting
+                      + np.square(survival * np.cumsum(greenwood * left)))
+    errors = survival * np.sqrt(np.cumsum(greenwood))
+    tolerated = np.maximum(TOLERANCE, np.minimum(1.2 * errors, MOST_ROWS / rows))
+    return margins, (margins <= tolerated) & np.logical_and.accumulate(at_risk >= least + left + ended)

@@ -185,21 +185,24 @@ class Limits:
         """The start and end of the narrowest ranges of bins with enough rows, from however many sites."""
         return merging.smallest_ranges(rows, lambda own: _negated(self.is_below(own, self.pooled)))
 
-    def rough(self, rows: Array, most: int) -> Program[Array]:
-        """Estimates pooled counts to within 5% or a few rows, from comparisons alone. A small one gives 0."""
+    def rough(self, rows: Array, most: Array, step: Array | int) -> Program[tuple[Array, Array]]:
+        """Returns the lowest and highest that each pooled count can be, from comparisons with whole steps.
+
+        most: that each can be
+        """
         if self.is_off:
-            return (yield Request("numbers of rows", [counts(rows)]))[0].astype(float)
-        steps = [0, self.pooled]
-        while steps[-1] <= most:
-            steps.append(steps[-1] + max(self.pooled, steps[-1] // 10))
-        low, high = np.zeros((len(rows), 1), int), np.full((len(rows), 1), len(steps) - 1)
-        while (wide := (high - low > 1)[:, 0]).any():
-            cuts = low[wide] + np.maximum((high - low)[wide] * np.arange(5) // 4, np.arange(5) > 0)
-            is_below = yield from self.is_below(rows[wide, None].repeat(3, axis=1),
-                                                np.take(steps, cuts[:, 1:4]))
-            place = (~is_below).sum(axis=1, keepdims=True)
-            low[wide], high[wide] = (np.take_along_axis(cuts, place + each, 1) for each in (0, 1))
-        return np.asarray((np.take(steps, low) + np.take(steps, high) - 1) / 2 * (low > 0))[:, 0]
+            total, = yield Request("numbers of rows", [counts(rows)])
+            return total, total
+        steps = np.broadcast_to(np.maximum(step, self.pooled), rows.shape)
+        low, high = np.zeros(len(rows), np.int64), most // steps + 1
+        while (wide := np.flatnonzero(high - low > 1)).size:
+            ways = int(min(max(merging.RANGES_AT_ONCE // len(wide), 2), 16, (high - low).max()))
+            cuts = low[wide, None] + (high - low)[wide, None] * np.arange(ways + 1) // ways
+            is_below = yield from self.is_below(rows[wide, None].repeat(ways - 1, axis=1),
+                                                cuts[:, 1:-1] * steps[wide, None])
+            place = (~is_below).sum(axis=1)
+            low[wide], high[wide] = (cuts[np.arange(len(wide)), place + each] for each in (0, 1))
+        return low * steps, np.minimum(high * steps - 1, most)
 
     def by_site(self) -> Limits:
         """The limits for sums that show the site's own totals, also under masks."""

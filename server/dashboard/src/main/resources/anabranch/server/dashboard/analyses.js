@@ -1,18 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 // The results of analysis runs. It uses the helpers of results.js.
 
+const hasValue = row => row.survival !== null;
+
+/** A row's value holds until the next row, also if that one has no value. */
+const untilGaps = rows => rows.flatMap((row, index) =>
+  !hasValue(row) && hasValue(rows[index - 1]) ? [{ ...rows[index - 1], time: row.time }, row] : [row]);
+
+/** The last row with a value before each gap, and the first one after it. */
+const gapsOf = rows => d3.pairs(d3.range(rows.length).filter(index => hasValue(rows[index])))
+  .filter(([before, after]) => after > before + 1).map(pair => pair.map(index => rows[index]));
+
 function addSurvival(plots, id, { table, analysis, title }) {
-  const groups = d3.groups(table, row => row.group)
+  if (!table.some(hasValue)) return;
+  const groups = d3.groups(table, row => row.group).filter(([, rows]) => rows.some(hasValue))
     .map(([name, rows]) => [name, [{ time: 0, survival: 1, low: 1, high: 1 }, ...rows]]);
-  const figure = addFigure(plots, `${title}, with 95% intervals`, `run-${id}-survival`, (svg, width) => {
+  const gaps = groups.some(([, rows]) => gapsOf(rows).length) ? ". A thin line crosses times without a value" : "";
+  const interpolated = table.some(row => row.interpolated) ? ", interpolated between counts" : "";
+  const figure = addFigure(plots, `${title}${interpolated}, with 95% intervals${gaps}`, `run-${id}-survival`, (svg, width) => {
     const x = d3.scaleLinear().domain([0, d3.max(table, row => row.time) || 1]), y = d3.scaleLinear();
     const height = Math.max(PLOT.height, Math.round(width / 2));
     const plot = addAxes(svg, width, { x, y, height, xLabel: analysis.time, yLabel: "probability of survival" });
-    const band = d3.area(row => x(row.time), row => y(row.low), row => y(row.high)).curve(d3.curveStepAfter);
-    const line = d3.line(row => x(row.time), row => y(row.survival)).curve(d3.curveStepAfter);
+    const band = d3.area(row => x(row.time), row => y(row.low), row => y(row.high)).defined(hasValue).curve(d3.curveStepAfter);
+    const line = d3.line(row => x(row.time), row => y(row.survival)).defined(hasValue).curve(d3.curveStepAfter);
+    const straight = d3.line(row => x(row.time), row => y(row.survival));
     groups.forEach(([, rows], index) => {
-      plot.append("path").attr("d", band(rows)).attr("fill", color(index)).attr("opacity", 0.2);
-      styleLine(plot.append("path").attr("class", "survival").attr("d", line(rows)), index);
+      plot.append("path").attr("d", band(untilGaps(rows))).attr("fill", color(index)).attr("opacity", 0.2);
+      styleLine(plot.append("path").attr("class", "survival").attr("d", line(untilGaps(rows))), index);
+      plot.append("path").attr("class", "gaps").attr("d", gapsOf(rows).map(straight).join(""))
+        .attr("fill", "none").attr("stroke", color(index)).attr("stroke-width", 0.5);
     });
     return analysis.group ? addLegend(svg, width, height, groups.map(([name]) => `${analysis.group} = ${name}`)) : height;
   }).attr("class", "large");
@@ -51,8 +67,14 @@ function factsOf({ facts, logrank }) {
     .map(([name, value]) => [name, test && name === "log-rank test" ? test : cellText(value)]);
 }
 
+const LAST_VALUES = new Map([["median", "last survival"], ["median low", "last low"], ["median high", "last high"]]);
+
+// A curve can also pass one half at a time at which it has no value.
+const absentText = (row, name) => !LAST_VALUES.has(name) || row["last survival"] === null
+  || row[LAST_VALUES.get(name)] <= 0.5 ? "not shown" : "not reached";
+
 const medians = ({ overview }) => overview.map(row => Object.fromEntries(
-  Object.entries(row).map(([name, value]) => [name, value ?? (name.startsWith("median") && row.rows ? "not reached" : null)])));
+  Object.entries(row).map(([name, value]) => [name, value ?? (row.rows ? absentText(row, name) : null)])));
 
 const MAIN_TABLES = new Map([
   ["glm", "Coefficients"], ["cox", "Coefficients"], ["kaplan-meier", "Medians"], ["table1", "Table 1"],
