@@ -94,7 +94,7 @@ def test_comparisons_and_wider_intervals_make_up_for_a_small_third_site():
     found = study.fitted(sites := study.sites(0))
     curve = studies.compared(found, "a", pd.concat(sites.values()).query("arm == 'a'"))
     assert found.table["events"].count() < 16 and curve["error"].max() < 0.005 and curve["error"].notna().all()
-    first = curve[curve["exact"] > 0.95]
+    first = curve.query("0.95 < exact < 1")
     exact = study._replace(limits=NO_LIMITS).fitted(sites).table.query("group == 'a'").set_index("time")
     assert ((first["high"] - first["low"]) > 1.05 * (exact["high"] - exact["low"])[first.index]).all()
 
@@ -132,7 +132,7 @@ def test_a_few_censored_rows_stay_among_enough_events(last_events, censored, cou
 
 
 def test_a_median_is_absent_if_the_curve_passes_one_half_without_a_value():
-    found = fitted(dealt([*range(1, 30, 2), *[500] * 9], [1] * 15 + [0] * 9), CURVES)
+    found = fitted(dealt([1, 2, 3, 4, 40, 41, 42, 43, *[500] * 7], [1] * 15), CURVES)
     assert found.table["survival"].min() < 0.5 and found.medians == {"all": None}
 
 

@@ -71,7 +71,7 @@ const LAST_VALUES = new Map([["median", "last survival"], ["median low", "last l
 
 // A curve can also pass one half at a time at which it has no value.
 const absentText = (row, name) => !LAST_VALUES.has(name) || row["last survival"] === null
-  || row[LAST_VALUES.get(name)] <= 0.5 ? "not shown" : "not reached";
+  || row[LAST_VALUES.get(name)] <= 0.5 ? "not shown" : `not reached by ${cellText(row["last time"])}`;
 
 const medians = ({ overview }) => overview.map(row => Object.fromEntries(
   Object.entries(row).map(([name, value]) => [name, value ?? (row.rows ? absentText(row, name) : null)])));
