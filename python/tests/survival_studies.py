@@ -57,7 +57,8 @@ class Study(NamedTuple):
 
 STUDIES = {
     "2,000 patients": Study(), "200 patients": Study(200), "200,000 patients": Study(200_000),
-    "3 unequal sites": Study(shares=(1, 5, 25)), "10 unequal sites": Study(shares=tuple(1.6 ** np.arange(10))),
+    "3 unequal sites": Study(shares=(1, 5, 25)),
+    "10 unequal sites": Study(shares=tuple(1.6 ** np.arange(10))),
     "A third site of 20": Study(shares=(1, 40, 59)),
     "The same among 200,000": Study(200_000, (1, 4000, 5999)),
     "Rare events": Study(scale=15_000), "Early events": Study(shape=0.4), "Late events": Study(shape=4),

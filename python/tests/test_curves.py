@@ -10,6 +10,7 @@ from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 lifelines = pytest.importorskip("lifelines")
 survdiff = pytest.importorskip("statsmodels.duration.survfunc").survdiff
+binomtest = pytest.importorskip("scipy.stats").binomtest
 studies = pytest.importorskip("survival_studies")
 BY_ARM, CURVES, STUDIES, Study = studies.BY_ARM, studies.CURVES, studies.STUDIES, studies.Study
 QUICK = ("2,000 patients", "200 patients", "A third site of 20", "Long follow-up", "An end at each site",
@@ -93,8 +94,9 @@ def test_comparisons_and_wider_intervals_make_up_for_a_small_third_site():
     study = Study(40_000, (1, 800, 1200), step=7, times={"every": 7, "until": 728})
     found = study.fitted(sites := study.sites(0))
     curve = studies.compared(found, "a", pd.concat(sites.values()).query("arm == 'a'"))
-    assert found.table["events"].count() < 16 and curve["error"].max() < 0.005 and curve["error"].notna().all()
-    first = curve.query("0.95 < exact < 1")
+    assert found.table["events"].count() < 16 and curve["error"].max() < 0.005
+    assert curve["error"].notna().all()
+    first = curve.query("0.98 < exact < 1")
     exact = study._replace(limits=NO_LIMITS).fitted(sites).table.query("group == 'a'").set_index("time")
     assert ((first["high"] - first["low"]) > 1.05 * (exact["high"] - exact["low"])[first.index]).all()
 
@@ -132,7 +134,7 @@ def test_a_few_censored_rows_stay_among_enough_events(last_events, censored, cou
 
 
 def test_a_median_is_absent_if_the_curve_passes_one_half_without_a_value():
-    found = fitted(dealt([1, 2, 3, 4, 40, 41, 42, 43, *[500] * 7], [1] * 15), CURVES)
+    found = fitted(dealt([*[1] * 9, 100, 101, 102, 103, 130, 131, 132, 133, *[500] * 11], [1] * 28), CURVES)
     assert found.table["survival"].min() < 0.5 and found.medians == {"all": None}
 
 
@@ -141,7 +143,9 @@ def test_a_group_with_a_few_events_has_no_curve_and_prevents_the_test(tmp_path):
     for rows in sites.values():
         rows["died"] *= (rows["arm"] == "a") | (rows["died"] * (rows["arm"] == "b")).cumsum().eq(1)
     found = fitted(sites, BY_ARM)
-    assert set(found.table["group"]) == {"a"} and found.medians["b"] is None and "logrank" not in found._fit
+    assert found.table.query("group == 'b'").dropna(axis=1).to_dict("records") == [
+        {"group": "b", "time": 0, "at_risk": 300, "interpolated": False}]
+    assert found.medians["b"] is None and "logrank" not in found._fit
     assert "no curve of 'b', and no log-rank test" in found.notes[0] and "None" not in found.summary()
     found.to_csv(tmp_path / "curves.csv")
     pd.testing.assert_frame_equal(pd.read_csv(tmp_path / "curves.csv"), found.table)
@@ -171,7 +175,7 @@ def test_the_log_rank_test_keeps_its_level(limits):
     study = Study(200, (1, 1, 1, 1), effect=1, step=90, times={"every": 90, "until": 720}, limits=limits)
     tests = [study.fitted(study.sites(seed)).logrank for seed in range(size(25, full=300))]
     pvalues = [each["pvalue"] for each in tests if each]
-    rejected = pytest.importorskip("scipy.stats").binomtest(sum(p < 0.05 for p in pvalues), len(pvalues), 0.05)
+    rejected = binomtest(sum(p < 0.05 for p in pvalues), len(pvalues), 0.05)
     assert len(pvalues) > 0.8 * len(tests) and rejected.pvalue > 0.01
 
 

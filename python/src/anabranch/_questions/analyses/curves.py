@@ -90,12 +90,12 @@ def _counted(times: int, counts: Document, is_exact: bool) -> dict[int, Document
         for end, count in counts[status]:
             own = rows[min(end, times) - 1]
             own[status] = own.get(status, 0) + count
-    left, start, at_risk = counts["rows"], 0, {}
+    left, start, at_risk = counts["rows"], 0, {} if is_exact else {0: counts["rows"]}
     for at, own in sorted(rows.items()):
         at_risk.setdefault(at if is_exact else start, left)
         left -= own["events"] + own.get("censored", 0)
         start = at + 1 if "censored" in own else start
-    for at, count in at_risk.items():
+    for at, count in at_risk.items() if counts["rows"] else ():
         rows[at]["at_risk"] = count
     return dict(rows)
 

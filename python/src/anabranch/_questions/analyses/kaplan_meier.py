@@ -24,12 +24,13 @@ from anabranch._tables.tables import CHUNK_CELLS
 from anabranch.errors import AnabranchError
 
 MAX_CELLS = 100_000  # times × groups
+CELL_BYTES = 2500  # mostly for the pooled tests
 
 
 def memory(analysis: Analysis) -> Memory:
-    if len(analysis["times"]) * len(groups_of(analysis)) > MAX_CELLS:
+    if (cells := len(analysis["times"]) * len(groups_of(analysis))) > MAX_CELLS:
         raise AnabranchError(f"the times multiplied by the groups exceed {MAX_CELLS:,}: choose fewer")
-    return Memory(8 * (2 * len(analysis.columns) + 6))
+    return Memory(8 * (2 * len(analysis.columns) + 6), CELL_BYTES * cells)
 
 
 def follow_up(analysis: Analysis, rows: Rows) -> tuple[Array, Array]:

@@ -251,6 +251,12 @@ class SurvivalResult(AnalysisResult):
         self.median_bounds: dict[str, tuple[float | None, float | None]] = {
             group: (own["earliest median"], own["latest median"]) for group, own in bounds.items()}
 
+    @property
+    def table(self) -> Any:
+        """The curves, as a pandas DataFrame with a row for each group and time at which something changes."""
+        table = super().table
+        return table.astype({name: float for name in table if table[name].isna().all()})
+
 
 class BoostingResult(AnalysisResult):
     """The result of `boosting`.

@@ -156,6 +156,7 @@ def _placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows:
              + np.maximum(slack, np.append(slack[1:], 0)))
     doubt = doubt[np.searchsorted(knots, np.arange(len(own)), "right") - 1]
     doubt[edges[1:] - 1] = 0
+    doubt[:edges[-1]] *= totals.any()
     return _Placed(spread, knots, doubt)
 
 
