@@ -22,7 +22,7 @@ from anabranch._base.devices import release_cached_memory
 from anabranch._base.documents import Document
 from anabranch._base.randomness import seeded
 from anabranch._base.shareable import ShareableError, is_literal
-from anabranch._questions.totals.summary import as_frame, require_all_numbers
+from anabranch._questions.totals.summary import frame_for_app, require_all_numbers
 from anabranch._training.loop.ask import Ask
 from anabranch.errors import AnabranchError
 
@@ -100,7 +100,7 @@ class AppCode:
     def _call(self, function: str, *arguments: Any) -> Any:
         more = {}
         if self._statistics and self._parameter(function):
-            more["statistics"] = as_frame(self._statistics)
+            more["statistics"] = frame_for_app(self._statistics)
         return getattr(self._module, function)(*arguments, dict(self._extra), **more)
 
     def make_model(self) -> Any:

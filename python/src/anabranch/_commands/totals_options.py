@@ -12,6 +12,7 @@ from anabranch._base.documents import Document
 from anabranch._base.yaml_file import read_yaml
 from anabranch._commands.output import print_json, print_rows
 from anabranch._questions.analyses.results import result_from
+from anabranch._questions.totals.summary import SUPPRESSED, suppressed
 from anabranch._tables.column_spec import category_names
 from anabranch._tables.keys import Keys, as_names
 from anabranch._tables.preparation import Preparation
@@ -77,20 +78,30 @@ def print_statistics(result: Document, style: str) -> None:
     if style == "json":
         print_json(result)
         return
-    hidden = {"edges", "counts", "below", "above", *(("variance", "other") if style == "table" else ())}
+    hidden = {"edges", "counts", "below", "above", "merged", *(("variance", "other") if style == "table" else ())}
     # A table with the columns of the sites' limits would be too wide, and its warnings have the same facts.
     if style == "table" or not any(each.get(key) for each in result["columns"] for key in SITE_LISTS):
         hidden |= {*SITE_LISTS, "max_error"}
-    rows = [{key: value for key, value in column.items() if key not in hidden}
-            for column in result["columns"]]
-    for row in rows:
+    # A CSV file keeps its columns numeric, and names the suppressed numbers in a further one.
+    rows = [{key: SUPPRESSED if style == "table" and key in suppressed(column) else value
+             for key, value in column.items() if key not in hidden} for column in result["columns"]]
+    for row, column in zip(rows, result["columns"], strict=True):
         if "categories" in row:
-            row["categories"] = ", ".join(f"{name}: {count}" for name, count in row["categories"].items())
+            row["categories"] = _counts_text(column)
+        if style != "table" and suppressed(column):
+            row[SUPPRESSED] = " ".join(suppressed(column))
         row.update({key: " ".join(row[key]) for key in (*SITE_LISTS, "other_unit") if key in row})
     print_rows(rows, style)
     if style == "table" and "flow" in result:
         print()
         print_rows(result["flow"], style)
+
+
+def _counts_text(column: Document) -> str:
+    counts = [(name, count) for name, count in column["categories"].items() if count is not None]
+    if merged := column.get("merged"):
+        counts.append((" or ".join([*merged["categories"], *["(other)"] * merged["other"]]), merged["count"]))
+    return ", ".join(f"{name}: {count}" for name, count in counts) or SUPPRESSED
 
 
 def print_analysis(document: Document, style: str) -> None:

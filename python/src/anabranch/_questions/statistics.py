@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import functools
 import hashlib
+import itertools
 import math
 import pathlib
 from collections.abc import Iterable, Iterator, Sequence
@@ -23,15 +24,16 @@ from anabranch._questions.disclosure.limits import Limits, listed
 from anabranch._questions.disclosure.outliers import Outliers, has_pole
 from anabranch._questions.totals import units
 from anabranch._questions.totals.prepared_query import compared, preparation_of
-from anabranch._questions.totals.program import FitError, Program
+from anabranch._questions.totals.program import FitError, Program, together
 from anabranch._questions.totals.query import Column, Query
 from anabranch._questions.totals.spool import Spool
-from anabranch._questions.totals.summary import PERCENTILES, without_other_units
+from anabranch._questions.totals.summary import PERCENTILES, QUANTILES, without_other_units
 from anabranch._tables.category_column import ABSENT
 from anabranch._tables.columns import count_indices, read_columns
 from anabranch._tables.prepared_table import PreparedTable, prepared
 
-COLUMNS_AT_ONCE = 40
+COLUMNS_AT_ONCE = 100
+SORTED_AT_ONCE = 1 << 18
 
 
 class Statistics:
@@ -44,7 +46,7 @@ class Statistics:
 
     def __init__(self, source: Any, query: Query, limits: Limits, min_rows: int = 1,
                  memory: AnsweredRows | None = None, folder: pathlib.Path | None = None) -> None:
-        self._query, self._min_rows, self._spool = query, min_rows, Spool(folder)
+        self._query, self._min_rows, self._folder, self._spool = query, min_rows, folder, Spool(folder)
         self._preparation = preparation = preparation_of(query)
         self._magnitudes = {name: units.Magnitudes() for name in compared(query)}
         self.rows, self.digest = 0, ""
@@ -92,21 +94,25 @@ class Statistics:
             cohort.Column(each.name, row_sets.has_value(self._preparation, each.name),
                           functools.partial(self._present, each)) for each in asked])
         chosen = {each.name: own for each, own in zip(asked, selection.columns, strict=True) if own.parts}
-        differing = yield from self._other_units(limits, chosen)
-        cuts = order_statistics.cuts_for(2 * len(PERCENTILES) * sum(each.categories is None
-                                                                    for each in asked))
+        cuts = order_statistics.cuts_for(2 * len(PERCENTILES) * sum(not each.categories for each in asked))
+        ordered = Spool(self._folder)
 
         def described(column: Column) -> Program[Document]:
             if column.name not in chosen:
                 return {"count": None} | (_categories(column, [None] * (len(column.categories) + 1))
                                           if column.categories else _numbers(summaries.Summary(0)))
-            values = functools.partial(self._values, column,
-                                       [*selection.rows.left_out, *chosen[column.name].left_out])
-            return (yield from _categorical(column, values, limits) if column.categories
-                    else _numeric(column, values, limits, cuts))
+            values = self._values(column, [*selection.rows.left_out, *chosen[column.name].left_out])
+            if column.categories:
+                return (yield from _categorical(column, values, limits))
+            for block in _sorted_blocks(values):
+                ordered.append(column.name, block)
+            _, own = yield from summaries.summaries([functools.partial(ordered.chunks, column.name)],
+                                                    PERCENTILES, limits, cuts, column.edges)
+            return {"count": own.count, **_numbers(own), **(own.histogram or {})}
 
-        rows, found = selection.facts["rows"], (yield from summaries.in_batches(map(described, columns),
-                                                                                COLUMNS_AT_ONCE))
+        steps: list[Program[Any]] = [self._other_units(limits, chosen),
+                                     summaries.in_batches(map(described, columns), COLUMNS_AT_ONCE)]
+        rows, (differing, found) = selection.facts["rows"], (yield from together(steps))
         found = [{"column": column.name, "count": own["count"],
                   "missing": None if own["count"] is None else rows - own["count"], **own}
                  for column, own in zip(columns, found, strict=True)]
@@ -123,7 +129,7 @@ class Statistics:
         """A suppressed column has no part in the check, which would show the rough size of its values."""
         needed = self._preparation.sources([*chosen, *self._preparation.selecting])
         magnitudes = {name: self._magnitudes[name] for name in needed if name in self._magnitudes}
-        differing, _ = yield from units.Comparison(magnitudes, limits.pooled, limits.own).check()
+        differing, _ = yield from units.Comparison(magnitudes, limits.pooled, limits.own).check(limits.passes)
         if selecting := [name for name in differing if name in units.selecting(self._preparation)]:
             raise FitError("there are no statistics, because where would select the wrong rows: "
                            + units.explanation(selecting))
@@ -139,7 +145,7 @@ class Statistics:
             kept = _is_present(column, chunk)
             kept[[each - start for each in left_out if 0 <= each - start < len(chunk)]] = False
             start += len(chunk)
-            yield chunk[kept] if column.categories else np.sort(chunk[kept])
+            yield chunk[kept]
 
 
 def replay(query: Query, sums: Iterable[Runs], sites: Sequence[str]) -> Document:
@@ -156,9 +162,22 @@ def _is_present(column: Column, values: Array) -> Array:
     return np.asarray(values != ABSENT if column.categories else ~np.isnan(values))
 
 
-def _categorical(column: Column, values: summaries.Values, limits: Limits) -> Program[Document]:
+def _sorted_blocks(chunks: Iterable[Array]) -> Iterator[Array]:
+    """The chunks of a wide table are short, and every step of the quantile search reads each block."""
+    for _, alike in itertools.groupby(chunks, lambda chunk: chunk.dtype):
+        waiting, size = [], 0
+        for chunk in alike:
+            if size >= SORTED_AT_ONCE:
+                yield np.sort(np.concatenate(waiting))
+                waiting, size = [], 0
+            waiting.append(chunk)
+            size += len(chunk)
+        yield np.sort(np.concatenate(waiting))
+
+
+def _categorical(column: Column, values: Iterable[Array], limits: Limits) -> Program[Document]:
     names = list(column.categories or ())
-    own = sum((count_indices(each, names) for each in values()), np.zeros(len(names) + 1, np.int64))
+    own = sum((count_indices(each, names) for each in values), np.zeros(len(names) + 1, np.int64))
     (_, counts), merged, together = yield from summaries.categories(own[:, None], limits)
     found = {"count": sum(filter(None, counts)) + sum(together[-1:]), **_categories(column, counts)}
     return found | ({"merged": {"categories": [names[each] for each in merged if each < len(names)],
@@ -169,18 +188,9 @@ def _categories(column: Column, counts: Sequence[int | None]) -> Document:
     return {"categories": dict(zip(column.categories or (), counts, strict=False)), "other": counts[-1]}
 
 
-def _numeric(column: Column, values: summaries.Values, limits: Limits, cuts: int) -> Program[Document]:
-    _, own = yield from summaries.summaries([values], PERCENTILES, limits, cuts)
-    found = {"count": own.count, **_numbers(own)}
-    if own.mean is None and own.count:
-        return found
-    return found | (yield from summaries.histogram(values, column.edges(own.mean, own.variance), limits))
-
-
 def _numbers(own: summaries.Summary) -> Document:
     return {"mean": own.mean, "variance": own.variance, "std": own.variance and math.sqrt(own.variance),
-            **{f"{percent}%": value for percent, value
-               in zip(PERCENTILES, own.quantiles or [None] * len(PERCENTILES), strict=True)}}
+            **dict(zip(QUANTILES, own.quantiles or [None] * len(QUANTILES), strict=True))}
 
 
 def _notes(columns: Sequence[Document], chosen: dict[str, cohort.Chosen], limits: Limits) -> Iterator[str]:
@@ -192,5 +202,11 @@ def _notes(columns: Sequence[Document], chosen: dict[str, cohort.Chosen], limits
     if names := [each["column"] for each in columns if each["count"] != 0 and each.get(
             "mean", each["count"]) is None]:
         yield f"the numbers of {listed(names)} are suppressed, because they would show {limits.rule}"
+    described = [each for each in columns if each.get("mean") is not None]
+    if names := [each["column"] for each in described if None in (each[key] for key in QUANTILES)]:
+        yield (f"some quantiles of {listed(names)} are suppressed, because a quantile needs {limits.pooled} "
+               "values on each side")
+    if names := [each["column"] for each in described if "edges" not in each]:
+        yield f"there is no histogram of {listed(names)}, because it would show {limits.rule}"
     if names := [each["column"] for each in columns if "merged" in each]:
         yield f"categories of {listed(names)} are merged, because a count would show {limits.rule}"

@@ -21,7 +21,7 @@ from anabranch.errors import AnabranchError
 
 QUARTILES = 25, 50, 75
 MAX_GROUPS, MAX_CELLS = 50, 1_000
-CELLS_AT_ONCE = 100
+CELLS_AT_ONCE = 200
 
 
 def groups_of(analysis: Analysis) -> list[str]:
@@ -41,8 +41,8 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     names, size = analysis["columns"], len(groups_of(analysis))
     group = rows[analysis["group"]].astype(np.intp) if analysis["group"] else np.zeros(len(rows), np.intp)
     sizes, = yield Request("the rows of each group", [counts(np.bincount(group, minlength=size))])
-    cuts = order_statistics.cuts_for(2 * len(QUARTILES) * (size
-                                                           + 1) * len(set(names) - {*analysis.categories}))
+    numeric = len(set(names) - {*analysis.categories})
+    cuts = order_statistics.cuts_for(2 * len(QUARTILES) * (size + 1) * numeric)
 
     def column(name: str) -> Program[Document]:
         parts = rows.chosen[name].parts
@@ -96,6 +96,10 @@ def _notes(rows: Rows, columns: Document, limits: Limits) -> list[str]:
             [name for name in columns if rows.chosen[name].has_further],
         f"some numbers of {{}} are suppressed, and there is no test, because they would show {limits.rule}":
             [name for name, column in columns.items() if is_absent(column)],
+        f"some quartiles of {{}} are suppressed, because each needs {limits.pooled} values on both sides":
+            [name for name, column in columns.items()
+             if any(moments and moments[1] is not None and None in own for moments, own
+                    in zip(column.get("moments", ()), column.get("quartiles", ()), strict=True))],
         f"categories of {{}} are merged, and there is no test, because a count would show {limits.rule}":
             [name for name, column in columns.items() if column.get("merged")]}
     return [text.replace("{}", listed(names)) for text, names in notes.items() if names]

@@ -19,6 +19,7 @@ from anabranch._questions.analyses.table_one import groups_of
 from anabranch._questions.disclosure.limits import listed
 from anabranch._questions.totals.digits import FEWEST_MASKED
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
+from anabranch._questions.totals.summary import SUPPRESSED
 from anabranch._tables.preparation import SITE
 
 ALL = "all"
@@ -55,9 +56,10 @@ def report(analysis: Analysis, fit: Document) -> Document:
             numbers = [dict(zip(("count", "mean", "std", "25%", "50%", "75%"),
                                 [*moments, *quartiles] if moments else [None] * 6, strict=True))
                        for moments, quartiles in zip(entries("moments"), entries("quartiles"), strict=True)]
-            lines = list(_numeric_lines(name, numbers))
+            lines = list(_numeric_lines(name, numbers, analysis.version))
         missing = [None if count is None else size - count for size, count in zip(sizes, known, strict=True)]
-        lines += [(f"{name}, missing", list(map(_share, missing, sizes, strict=True)))] * any(missing)
+        if any(each != 0 for each in missing):
+            lines.append((f"{name}, missing", list(map(_share, missing, sizes, strict=True))))
         shown = {"SMD": "" if tests["smd"] is None else f"{tests['smd']:.3f}", "p": p_text(tests["pvalue"])}
         table += [{"variable": label, **dict(zip(titles, cells, strict=True)),
                    **(shown if groups and not at else {})}
@@ -127,25 +129,27 @@ def _has_few(column: Document) -> bool:
 
 def _share(count: int | None, whole: int | None) -> str:
     if count is None:
-        return ""
+        return SUPPRESSED
     return f"{count} ({100 * count / whole:.1f})" if whole else "0"
 
 
-def _numeric_lines(name: str, numbers: Sequence[Document]) -> Iterator[tuple[str, list[str]]]:
+def _numeric_lines(name: str, numbers: Sequence[Document], version: int
+                   ) -> Iterator[tuple[str, list[str]]]:
     """All cells of a column have the same decimals, which show two or three digits of its spread."""
     overall = numbers[-1]
     spread = min(filter(None, [overall["std"], (overall["75%"] or 0) - (overall["25%"] or 0)]),
                  default=abs(overall["mean"] or 0) or 1)
     digits = max(0, 1 - math.floor(math.log10(spread)), int(spread < 100))
 
-    def text(*keys: str) -> Iterator[list[str]]:
-        for own in numbers:
-            values = [own[key] for key in keys]
-            yield [_number(value, digits) for value in values if value is not None]
+    def cell(own: Document, form: str, *keys: str) -> str:
+        if None not in (values := [own[key] for key in keys]):
+            return form.format(*(_number(each, digits) for each in values))
+        if version < 6 or own["count"] == 0 or own["count"] == 1:  # the numbers are undefined
+            return ""
+        return SUPPRESSED if values[0] is None else f"{_number(values[0], digits)} [{SUPPRESSED}]"
 
-    yield f"{name}, mean (SD)", ["{} ({})".format(*own) if own[1:] else "" for own in text("mean", "std")]
-    yield f"{name}, {MEDIAN}", ["{} [{}, {}]".format(*own) if own[1:] else "".join(own)
-                                for own in text("50%", "25%", "75%")]
+    yield f"{name}, mean (SD)", [cell(own, "{} ({})", "mean", "std") for own in numbers]
+    yield f"{name}, {MEDIAN}", [cell(own, "{} [{}, {}]", "50%", "25%", "75%") for own in numbers]
 
 
 def _number(value: float, digits: int) -> str:

@@ -23,7 +23,7 @@ from anabranch._questions.analyses.definition import (
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals import units
-from anabranch._questions.totals.program import FitError, Program
+from anabranch._questions.totals.program import FitError, Program, together
 from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import CHUNK_CELLS
 
@@ -80,8 +80,11 @@ def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limit
         return (yield from program)
     comparison = _comparison(analysis, rows, limits)  # before an app can change the rows
 
-    def compare() -> Program[None]:
-        found, totals = yield from comparison.check()
+    # Table 1 also describes columns that only some sites fill.
+    is_table = analysis.kind == TABLE_ONE and analysis.version > 5
+
+    def compare() -> Program[Any]:
+        found, totals = yield from comparison.check(limits.passes if is_table else None)
         if found:
             raise FitError(units.explanation(found))
         profiles.update(totals)
@@ -89,6 +92,8 @@ def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limit
     check = compare()  # which runs only once
     # The pooled tests of a design can take more sums, and the fit that follows is short.
     is_regression = analysis.kind in (GLM, COX) and analysis.version > 5
+    if is_table:
+        return (yield from together([program, check]))[0]
     try:
         request = next(program)
         for step in itertools.count():

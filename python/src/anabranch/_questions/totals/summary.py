@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Sequence
 from typing import Any
 
@@ -10,10 +11,12 @@ from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._questions.totals import units
 from anabranch._tables.preparation import Preparation
-from anabranch.errors import AnabranchError
+from anabranch.errors import AnabranchError, AnabranchWarning
 
 PERCENTILES = 5, 25, 50, 75, 95
-NUMBERS = "mean", "variance", "std", *(f"{percent}%" for percent in PERCENTILES)
+QUANTILES = [f"{percent}%" for percent in PERCENTILES]
+NUMBERS = "mean", "variance", "std", *QUANTILES
+SUPPRESSED = "suppressed"
 
 
 def without_other_units(preparation: Preparation, found: Sequence[str], columns: list[Document]) -> list[str]:
@@ -32,11 +35,33 @@ def require_all_numbers(result: Document) -> None:
     if found := [name for each in result["columns"] for name in each.get("other_unit", ())]:
         raise AnabranchError("the app cannot use these statistics, because they lack some columns: "
                              + units.explanation(list(dict.fromkeys(found))))
-    if found := [each["column"] for each in result["columns"] if each["count"] and each.get("mean", 0) is None
-                 or each["count"] is None and "mean" in each]:
+    if found := [each["column"] for each in result["columns"] if "mean" in suppressed(each)]:
         raise AnabranchError(f"the app cannot use these statistics, because the numbers of "
                              f"{units.quoted(found)} are suppressed: leave such columns out, or count them "
                              "as categories")
+
+
+def suppressed(column: Document) -> list[str]:
+    """The keys of the numbers that the disclosure rule has kept back, as opposed to undefined ones."""
+    keys = [key for key in ("count", "missing", *NUMBERS) if column.get(key, 0) is None]
+    # Earlier layouts, which have "max_error", lack numbers only for other reasons.
+    if column["count"] == 0 or "other_unit" in column or "max_error" in column:
+        return []
+    return [key for key in keys if not (column["count"] == 1 and key in ("variance", "std"))]
+
+
+def frame_for_app(result: Document) -> Any:
+    """It lacks a quantile that some column lacks, so that an app that reads one fails and gets no NaN."""
+    columns = result["columns"]
+    absent = [key for key in QUANTILES if any(each["count"] and each.get(key, 0) is None for each in columns)]
+    if absent:
+        warnings.warn(f"the app's statistics lack {', '.join(absent)}, because some column has too few values "
+                      "for that: leave the column out if the app needs them", AnabranchWarning, stacklevel=2)
+    if names := [each["column"] for each in columns
+                 if each["count"] == 0 or None in each.get("categories", {}).values()]:
+        warnings.warn(f"the app's statistics of {units.quoted(names)} are incomplete: a merged category has "
+                      "the count None, and an empty column the mean NaN", AnabranchWarning, stacklevel=2)
+    return as_frame(result).drop(columns=absent)
 
 
 def layout_difference(first: Document, second: Document) -> str | None:

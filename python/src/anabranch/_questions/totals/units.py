@@ -10,9 +10,10 @@ although logarithms differ between machines.
 from __future__ import annotations
 
 import functools
+import itertools
 import math
 import operator
-from collections.abc import Collection, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -114,6 +115,7 @@ class Comparison:
     def __init__(self, columns: Mapping[str, Magnitudes], pooled: int, own: int,
                  events: Mapping[str, tuple[float, int]] | None = None, fewest: int = 0) -> None:
         least, self._events = max(pooled, own, DEFAULT_MIN_CELL), events or {}
+        self._sizes = np.array([len(each) for each in columns.values()], np.int64)
         self._own = {name: each.profile(least, self._event_share(name, least))
                      if len(each) >= max(own, FEWEST_COMPARED) else Profile()
                      for name, each in columns.items()}
@@ -124,10 +126,17 @@ class Comparison:
         events, rows = self._events.get(name, (0, 0))
         return STEPS * math.log2((events if events >= least else least / 2) / rows) if rows else 0
 
-    def check(self) -> Program[tuple[list[str], dict[str, list[int]]]]:
-        """Returns the columns that have another unit at some site, and the sum of the profiles of each."""
+    def check(self, passes: Callable[..., Program[Array]] | None = None
+              ) -> Program[tuple[list[str], dict[str, list[int]]]]:
+        """Returns the columns that have another unit at some site, and the sum of the profiles of each.
+
+        passes: `Limits.passes`. A column that fails it gets no profile, which would describe a few sites
+        """
         if not (names := list(self._own)):
             return [], {}
+        if passes:
+            passing = yield from passes(self._sizes, vetoes=False)
+            self._shared |= dict.fromkeys(itertools.compress(names, ~passing), Profile())
         totals, = yield Request("the rough size of each column's values",
                                 [counts(self.profiles(), BITS + SITE_BITS)])
         votes, = yield Request("whether the site's values are far from the others'",

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Merges the bins of a histogram until no small count follows from it, also with the column's other numbers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+import numpy as np
+
+from anabranch._base.documents import Document
+from anabranch._base.vectors import Array
+from anabranch._questions.disclosure import coded_values
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.pooled_test import Range
+from anabranch._questions.totals.program import Program, Request, counts
+
+
+def histogram(below: Callable[[Array], Array], cell: coded_values.Tally, edges: Array, ranks: Iterable[int],
+              limits: Limits) -> Program[Document]:
+    """Returns the "edges" that remain, the "counts" between them, and the values "below" and "above".
+
+    It follows NumPy's convention, in which the last bin includes its high end. It is empty if nothing passes.
+    below: counts the site's values below each cut
+    ranks: of the values that the quantiles show
+    """
+    cuts = np.append(edges[:-1], np.nextafter(edges[-1], np.inf))
+    running = below(cuts)
+    kept = yield from _passing(np.diff([0, *running, cell.size]), limits)
+    if len(kept) > 1:
+        kept = kept[~(yield from _is_near(running[kept], ranks, limits))]
+    if len(kept) > 1:
+        kept = kept[(yield from coded_values.safe_cuts(cell, cuts[kept], limits))]
+    if len(kept) < 2:
+        return {}
+    total, = yield Request("counts by interval", [counts(np.diff([0, *running[kept], cell.size]))])
+    # If the last edge was an inner one, a value on it has been counted above it.
+    return {"edges": [*edges[kept[:-1]].tolist(), float(np.nextafter(cuts[kept[-1]], -np.inf))],
+            "counts": total[1:-1].tolist(), "below": int(total[0]), "above": int(total[-1])}
+
+
+def _passing(own: Array, limits: Limits) -> Program[Array]:
+    """Returns the indices of the edges. own: the values below the bins, in each, and above them"""
+    keeps_low, keeps_high = (yield from limits.passes(own[[0, -1]])).tolist()
+    inner = own[1:-1].copy()
+    inner[0] += own[0] * (not keeps_low)
+    inner[-1] += own[-1] * (not keeps_high)
+    ends = yield from limits.intervals(inner)
+    return np.array([0] * keeps_low + ends[:len(ends) - (not keeps_high)], np.intp)
+
+
+def _is_near(running: Array, ranks: Iterable[int], limits: Limits) -> Program[Array]:
+    """Whether only a few values lie between an edge and a quantile. running: the values below each edge"""
+    ranges, end = [], 1
+    for rank in sorted(ranks) if limits.pooled > 1 else ():
+        ranges.append(Range(0, max(end, rank + 2 - limits.pooled), end := rank + limits.pooled))
+    return (yield from limits.terms.test.within(running[None], ranges)) if ranges else running < 0
