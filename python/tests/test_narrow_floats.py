@@ -4,10 +4,9 @@
 import numpy as np
 import pytest
 from analysis_sites import fitted, pd
-from test_statistics import averaged, frame_of
+from test_statistics import frame_of
 
-from anabranch._questions.totals.query import Query
-from anabranch._questions.totals.statistics import SiteStatistics, layout_of
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 lifelines = pytest.importorskip("lifelines")
 FORMS = ["float32", "float16", "Float32", "parquet"]
@@ -25,10 +24,8 @@ def stored(rows, names, form, folder):
     return {name: folder / name for name in sites}
 
 
-def statistics(sites, histogram, min_cell=1):
-    query = Query.of("rows", {"x": histogram}, {})
-    own = [SiteStatistics(each, query, min_cell=min_cell) for each in sites.values()]
-    return frame_of(averaged(layout_of(query), own), query).loc["x"]
+def statistics(sites, histogram, limits=NO_LIMITS):
+    return frame_of(sites.values(), {"x": histogram}, limits=limits).loc["x"]
 
 
 def followed_up():
@@ -51,10 +48,10 @@ def test_a_histogram_counts_the_values_as_they_were_written(tmp_path, form, hist
     assert [found[key] for key in ("25%", "50%", "75%")] == rows.x.quantile([0.25, 0.5, 0.75]).tolist()
 
 
-@pytest.mark.parametrize("min_cell", [1, 10])
-def test_so_does_that_of_a_column_with_thousands_of_values(min_cell):
+@pytest.mark.parametrize("limits", [NO_LIMITS, Limits(10)])
+def test_so_does_that_of_a_column_with_thousands_of_values(limits):
     rows = pd.DataFrame({"x": np.random.default_rng(2).normal(0, 9, 60_000).round(2)})
-    found, exact = (statistics(stored(rows, ["x"], form, None), (-20, 20, 400), min_cell)
+    found, exact = (statistics(stored(rows, ["x"], form, None), (-20, 20, 400), limits)
                     for form in ("float32", "float64"))
     assert list(found["counts"]) == list(exact["counts"]) and found["50%"] == exact["50%"]
     assert found["mean"] == pytest.approx(rows.x.astype("float32").astype(float).mean(), rel=1e-12)
@@ -72,7 +69,7 @@ def test_edges_can_lie_outside_the_range_of_the_type(histogram):
 def test_a_time_on_the_grid_is_not_rounded_up_to_the_next(tmp_path, form, times):
     rows = followed_up()
     found = fitted(stored(rows, ["years"], form, tmp_path),
-                   {"kind": "kaplan-meier", **SURVIVAL, "times": times})
+                   {"kind": "kaplan-meier", **SURVIVAL, "times": times}, NO_LIMITS)
     exact = lifelines.KaplanMeierFitter().fit(rows.years, rows.died)
     table = found.table
     np.testing.assert_allclose(table["survival"], exact.survival_function_at_times(table["time"]), atol=1e-12)

@@ -10,13 +10,13 @@ import shutil
 
 import numpy as np
 import pytest
-from test_statistics import averaged, pd
+from analysis_sites import pd, statistics_of
 
 import anabranch
 from anabranch._base.tabulation import table_cell, write_csv
-from anabranch._questions.totals.query import Query
-from anabranch._questions.totals.statistics import SiteStatistics, layout_of
-from anabranch._questions.totals.summary import summarize
+from anabranch._commands.totals_options import print_statistics
+from anabranch._questions.disclosure.limits import NO_LIMITS
+from anabranch._questions.totals.summary import as_frame
 from anabranch._researcher import report
 from anabranch._researcher.results import result_of
 
@@ -29,9 +29,28 @@ def state(tmp_path):
 
 
 def summarized(values, numeric=(), categories=None):
-    query = Query.of("rows", numeric, categories)
-    sites = [SiteStatistics(pd.DataFrame({"x": part}), query) for part in np.split(values, [5, 60])]
-    return summarize(query, averaged(layout_of(query), sites))
+    sites = {str(len(part)): pd.DataFrame({"x": part}) for part in np.split(values, [5, 60])}
+    return statistics_of(sites, numeric, categories, NO_LIMITS)
+
+
+def test_suppressed_numbers_and_merged_categories_are_named(capsys):
+    rows = pd.DataFrame({"age": np.arange(60.0), "empty": np.nan, "ward": [*"AAB" * 19, "A", "C", "Z"]})
+    rows["local"] = rows.age[:9]
+    rows["unit"] = rows.ward[:9]
+    result = statistics_of({"a": rows[:9], "b": rows[9:30], "c": rows[30:]}, ["age", "empty", "local"],
+                           {"ward": list("ABC"), "unit": list("AB")}, differs_by_site=["age"])
+
+    print_statistics(result, "table")
+    lines = {line.split()[0]: line for line in capsys.readouterr().out.splitlines()}
+    assert [lines[name].count("suppressed") for name in rows] == [2, 0, 0, 9, 3]
+    assert lines["ward"].endswith("A: 39, B or C or (other): 21")
+    print_statistics(result, "csv")
+    found = pd.read_csv(io.StringIO(capsys.readouterr().out), index_col="column")
+    assert (found["suppressed"]["age"], found["5%"].dtype, found["mean"]["age"]) == ("5% 95%", float, 29.5)
+    assert as_frame(result)["merged"]["ward"] == {"categories": ["B", "C"], "other": True, "count": 21}
+    assert [note.split(", because")[0] for note in result["notes"]] == [
+        "the numbers of 'local', 'unit' are suppressed", "some quantiles of 'age' are suppressed",
+        "categories of 'ward' are merged"]
 
 
 def test_unlisted_categories_are_merged_with_a_note():

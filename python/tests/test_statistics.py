@@ -4,27 +4,29 @@
 import codecs
 import dataclasses
 import gzip
+import tracemalloc
 from fractions import Fraction
 
 import numpy as np
 import pytest
+from analysis_sites import statistics_of
 from manual import example
 
 import anabranch
-from anabranch import AnabranchError
+from anabranch import AnabranchError, AnabranchWarning
+from anabranch._questions import statistics
+from anabranch._questions.disclosure.limits import NO_LIMITS
 from anabranch._questions.stored import statistics as stored
+from anabranch._questions.totals import spool
 from anabranch._questions.totals.digits import MAX_SITES, Field, Layout
+from anabranch._questions.totals.moments import Moments
 from anabranch._questions.totals.query import Query
-from anabranch._questions.totals.statistics import SiteStatistics, layout_of
-from anabranch._questions.totals.summary import as_frame, summarize
-from anabranch._simulation.totals import sum_over
+from anabranch._questions.totals.summary import as_frame, frame_for_app, require_all_numbers
 from anabranch._tables import tables
-from anabranch.errors import SitOut
 
 pd = pytest.importorskip("pandas")
 NUMERIC = {"time": None, "tiny": None, "skewed": (0, 5, 50), "constant": None, "empty": None}
 CATEGORIES = {"ward": ["Süd", "NA", "unused"], "label": [0, 1]}
-QUERY = Query.of("rows", NUMERIC, CATEGORIES)
 
 
 def averaged(layout, sites):
@@ -37,8 +39,9 @@ def averaged(layout, sites):
     return earlier
 
 
-def frame_of(totals, query=QUERY):
-    return as_frame({**summarize(query, totals), "sites": []})
+def frame_of(sources, numeric=(), categories=None, limits=NO_LIMITS, **more):
+    return as_frame(statistics_of({f"site {index}": each for index, each in enumerate(sources)}, numeric,
+                                  categories, limits, **more))
 
 
 def frames(seed, sizes=(40, 700, 3001)):
@@ -61,7 +64,7 @@ def assert_equals_pandas(found, pooled):
         assert row["counts"] == np.histogram(values, row["edges"])[0].tolist()
         assert row["above"] == (values > row["edges"][-1]).sum()
         for percent in 5, 50, 95:
-            assert abs(row[f"{percent}%"] - values.quantile(percent / 100)) < np.diff(row["edges"])[0]
+            assert abs(row[f"{percent}%"] - values.quantile(percent / 100)) < 1e-6 * values.std()
     assert found.loc["constant", ["mean", "variance", "50%"]].tolist() == [0.1, 0, 0.1]
     assert found.loc["empty", ["mean", "std", "50%"]].isna().all()
     for name, values in CATEGORIES.items():
@@ -72,12 +75,13 @@ def assert_equals_pandas(found, pooled):
 def test_frames_and_files_give_the_pooled_statistics(seed, tmp_path, monkeypatch):
     pytest.importorskip("pyarrow")
     monkeypatch.setattr(tables, "CHUNK_CELLS", 2000)
+    monkeypatch.setattr(statistics, "SORTED_AT_ONCE", 500)
+    monkeypatch.setattr(statistics, "COLUMNS_AT_ONCE", 2 + seed)
     own = list(frames(seed))
     own[seed - 1].to_parquet(tmp_path / "rows")
     own[seed - 2].to_csv(tmp_path / "rows.csv")
     sources = own[seed], tmp_path / "rows", tmp_path / "rows.csv"
-    totals = averaged(layout_of(QUERY), [SiteStatistics(each, QUERY) for each in sources])
-    assert_equals_pandas(frame_of(totals), pd.concat(own))
+    assert_equals_pandas(frame_of(sources, NUMERIC, CATEGORIES), pd.concat(own))
 
 
 @pytest.mark.parametrize("sites", [1, 3, 7, 129, MAX_SITES])
@@ -98,15 +102,18 @@ def test_the_digits_sums_do_not_show_how_a_total_is_divided():
 
 
 @pytest.mark.full
-@pytest.mark.parametrize("kind", [pytest.param("plain", marks=pytest.mark.full), "masked"])
-def test_the_job_sums_exactly_although_a_site_drops_out(kind):
-    def dropout(earlier):
-        raise SitOut("gone")
-
-    own = list(frames(5))
-    sites = {"gone": dropout, **{f"site-{len(each)}": SiteStatistics(each, QUERY) for each in own}}
-    totals = sum_over(sites, QUERY, {"protection.kind": kind, "round.quorum": 3})
-    assert_equals_pandas(frame_of(totals), pd.concat(own))
+def test_a_sites_memory_is_far_below_that_of_its_columns(tmp_path, monkeypatch):
+    pytest.importorskip("pyarrow")
+    monkeypatch.setattr(spool, "IN_MEMORY_BYTES", 1)
+    rows = pd.DataFrame(np.random.default_rng(0).normal(size=(100_000, 24))).rename(columns=str)
+    rows.to_parquet(tmp_path / "rows", row_group_size=5_000)
+    tracemalloc.start()
+    try:
+        found = frame_of([tmp_path / "rows"], list(rows))
+        assert tracemalloc.get_traced_memory()[1] < rows.to_numpy().nbytes / 2
+    finally:
+        tracemalloc.stop()
+    assert found["50%"].tolist() == pytest.approx(rows.median().tolist(), rel=1e-7)
 
 
 @pytest.mark.full
@@ -121,8 +128,7 @@ def test_counts_above_float32s_integers_are_exact(masked):
 def test_the_manuals_loader_scales_all_sites_alike(tmp_path):
     own = [pd.DataFrame({"age": ages, "creatinine": [1, 2, 4], "sex": sex, "readmitted": 0})
            for ages, sex in (([20, 30, 40], "F"), ([70, 80, 95], "M"))]
-    query = Query.of("train", ["age", "creatinine"], {"sex": ["F", "M"]})
-    found = frame_of(averaged(layout_of(query), [SiteStatistics(each, query) for each in own]), query)
+    found = frame_of(own, ["age", "creatinine"], {"sex": ["F", "M"]})
     exec(example("docs/tables.md", "def features("), app := {})
     own[0].to_csv(tmp_path / "rows.csv")
     first, _ = app["load_data"]({"train": tmp_path / "rows.csv"}, {}, found)["data"]
@@ -131,14 +137,25 @@ def test_the_manuals_loader_scales_all_sites_alike(tmp_path):
     assert both["age"].std() == pytest.approx(1)
 
 
+def test_an_app_gets_no_nan_without_being_told():
+    rows = pd.DataFrame({"age": np.arange(30.0), "rare": np.arange(30) == 7, "ward": [*"AB" * 14, "C", "A"]})
+    sites = {"a": rows[:6], "b": rows[6:16], "c": rows[16:]}
+    with pytest.raises(AnabranchError, match="the numbers of 'rare' are suppressed"):
+        require_all_numbers(statistics_of(sites, ["age", "rare"]))
+    require_all_numbers(result := statistics_of(sites, ["age"], {"ward": list("ABC")}))
+    with pytest.warns(AnabranchWarning, match="lack 5%, 95%"), pytest.warns(AnabranchWarning, match="'ward'"):
+        found = frame_for_app(result)
+    assert found.filter(like="%").loc["age"].to_dict() == {"25%": 7.25, "50%": 14.5, "75%": 21.75}
+
+
 CLEAN = "größe,ward,n\n1.5,Süd,1\n-0.25,,2\n,Nord,3\n1000.0,Süd,4\n"
-SMALL = Query.of("rows", {"größe": (0, 2, 4)}, {"ward": ["Nord", "Süd"], "n": [1, 2]})
 EUROPEAN = CLEAN.replace(",", ";").replace(".", ",")
 
 
-def site_values(tmp_path, content, min_rows=1):
+def site_values(tmp_path, content):
     (tmp_path / "rows").write_bytes(content.encode() if isinstance(content, str) else content)
-    return SiteStatistics(tmp_path / "rows", SMALL, min_rows)([])
+    return statistics_of({"a": tmp_path / "rows"}, {"größe": (0, 2, 4)},
+                         {"ward": ["Nord", "Süd"], "n": [1, 2]}, NO_LIMITS)["columns"]
 
 
 @pytest.mark.parametrize("content", [
@@ -150,7 +167,8 @@ def site_values(tmp_path, content, min_rows=1):
 ], ids=range(11))
 def test_a_file_reads_like_a_clean_one(tmp_path, content):
     clean = site_values(tmp_path, CLEAN)
-    assert (clean["größe: histogram"], clean["n: categories"]) == ([1, 0, 0, 0, 1, 1], [1, 1, 2])
+    assert [clean[0][key] for key in ("below", "counts", "above")] == [1, [0, 0, 0, 1], 1]
+    assert (clean[2]["categories"], clean[2]["other"]) == ({"1": 1, "2": 1}, 2)
     assert site_values(tmp_path, content) == clean
 
 
@@ -174,42 +192,43 @@ def test_a_wrong_table_is_refused_without_telling_its_values(tmp_path, content, 
     assert message in raised.value.shared and "meier" not in raised.value.shared.lower()
 
 
-def test_one_column_shows_the_decimal_mark_for_both_rounds(tmp_path):
-    query = Query.of("rows", {"a": (0, 1), "b": None}, {})
+def test_one_column_shows_the_decimal_mark_for_another(tmp_path):
     for text in "a;b\n" + "0.5;1.125\n" * 3, "a|b\n" + "0,5|1,125\n" * 3:
         (tmp_path / "rows").write_text(text)
-        totals = averaged(layout_of(query), [SiteStatistics(tmp_path / "rows", query)])
-        assert frame_of(totals, query)["mean"]["b"] == 1.125
+        assert frame_of([tmp_path / "rows"], {"a": (0, 1), "b": None})["mean"]["b"] == 1.125
 
 
 def test_codes_that_only_look_like_the_same_number_stay_apart(tmp_path):
     (tmp_path / "rows").write_text("code;n\n250.1;1\n250.10;1\n0250.1;1\n250,1;1\n01;1\n1e0;1\n1,0;1")
-    site = SiteStatistics(tmp_path / "rows", Query.of("rows", {}, {"code": ["250.1", "1"]}))
-    assert site([])["code: categories"] == [2, 1, 4]
+    found = frame_of([tmp_path / "rows"], (), {"code": ["250.1", "1"]}).loc["code"]
+    assert (found["categories"], found["other"]) == ({"250.1": 2, "1": 1}, 4)
 
 
 def test_categories_match_in_the_type_of_their_column():
     frame = pd.DataFrame({"dose": np.float32([0.1, 0.1, 0.2]), "ward": [b"a", b"b", b"\xff"]})
     frame["nullable"] = frame["dose"].astype("Float32")
-    query = Query.of("rows", {}, {"dose": [0.1], "nullable": [0.2], "ward": ["a"]})
-    found = SiteStatistics(frame, query)([])
-    assert [found[f"{name}: categories"] for name in frame] == [[2, 1], [1, 2], [1, 2]]
+    found = frame_of([frame], (), {"dose": [0.1], "nullable": [0.2], "ward": ["a"]})
+    assert list(found["categories"]) == [{"0.1": 2}, {"0.2": 1}, {"a": 1}]
+    assert list(found["other"]) == [1, 2, 2]
+
+
+def test_one_column_cannot_be_asked_for_twice():
+    with pytest.raises(AnabranchError, match="'größe' is named twice"):
+        Query.of("rows", {"größe": (0, 9), "gro\u0308ße ": (1, 9)}, {})
 
 
 def test_quantiles_that_an_outlier_has_blurred_in_layout_1_get_a_warning():
-    query = dataclasses.replace(Query.of("rows", ["age", "clean"], {}), layout=1)
-    ages = list(range(20, 90)) * 10
-    site = SiteStatistics(pd.DataFrame({"age": [*ages, 999999], "clean": [*ages, 50]}), query)
-    rounds = averaged(layout_of(query), [site])
-    totals = [{name: each[name] for name in fields}
-              for fields, each in zip(stored.layout_of(query).fields, rounds, strict=False)]
-    note, = stored.summarize(query, totals)["notes"]
+    query, ages = dataclasses.replace(Query.of("rows", ["age"], {}), layout=1), [*range(20, 90)] * 10 + [999999]
+    moments = Moments()
+    moments.add(np.array(ages, float))
+    edges = query.columns[0].edges(np.mean(ages), np.var(ages, ddof=1))
+    note, = stored.summarize(query, [
+        {"rows": [701], "age: count": [701], "age: sum": [moments.sum], "age: squares": [moments.squares]},
+        {"age: histogram": np.histogram(ages, [-np.inf, *edges, np.inf])[0].tolist()}])["notes"]
     assert "'age' lie between 0 and 5000" in note
 
 
-def test_too_few_values_are_not_sent_and_a_simulation_names_the_site(tmp_path):
-    sent = site_values(tmp_path, CLEAN, min_rows=4)
-    assert [name for name, values in sent.items() if "größe" in name and any(values)] == ["größe: withheld"]
+def test_a_simulation_names_the_site_with_a_wrong_table():
     with pytest.raises(AnabranchError, match="^west: the column 'age' is not numeric"):
         anabranch.simulate_statistics({"east": pd.DataFrame({"age": [1, 2, 3]}),
                                        "west": pd.DataFrame({"age": ["1", "2", "old"]})}, ["age"])

@@ -6,18 +6,16 @@ import math
 
 import numpy as np
 import pytest
-from analysis_sites import fitted, sums_of
-from test_statistics import averaged
+from analysis_sites import fitted, statistics_of, sums_of
 
 from anabranch._commands.totals_options import print_statistics
-from anabranch._questions.analyses import roll_call, unit_check
+from anabranch._questions.analyses import unit_check
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals import units
-from anabranch._questions.totals.prepared_query import query_of, read_query
-from anabranch._questions.totals.statistics import SiteStatistics, layout_of
-from anabranch._questions.totals.summary import as_frame, require_all_numbers, summarize
+from anabranch._questions.totals.prepared_query import query_of
+from anabranch._questions.totals.summary import as_frame, require_all_numbers
 from anabranch._site.question_text import words_of
 from anabranch.errors import AnabranchError
 
@@ -64,9 +62,7 @@ def differs(samples):
 
 
 def statistics(sites, numeric, derive=None, where=None, differs_by_site=None):
-    query = read_query(dataclasses.asdict(query_of("train", numeric, None, derive, where, differs_by_site)))
-    return summarize(query, averaged(layout_of(query), [SiteStatistics(each, query)
-                                                        for each in sites.values()])) | {"sites": list(sites)}
+    return statistics_of(sites, numeric, derive=derive, where=where, differs_by_site=differs_by_site)
 
 
 @pytest.mark.parametrize("column", sorted(CONVERSIONS.keys() - {"log_days"}))
@@ -122,14 +118,13 @@ def test_an_app_is_checked_once_and_a_long_one_stops_early(steps):
     outcome, sums = sums_of(hospitals("fever", [3]), given, analyze=analyze)
 
     assert "'fever' seems" in outcome["error"]
-    assert len(sums) == min(steps, unit_check.LATEST) + 3  # with the digest of the outcome
-    assert len(sums_of(hospitals(), given, analyze=analyze)[1]) == steps + 3
+    whole = sums_of(hospitals(), given, analyze=analyze)[1]
+    assert len(whole) - len(sums) == max(0, steps - unit_check.LATEST)
 
 
 def test_the_column_is_named_if_its_criterion_leaves_too_few_sites_for_masks():
-    analysis = Analysis.of(COX | {"where": {"creatinine": {"max": 2}}})
-    with pytest.raises(AnabranchError, match="b has none.*check the unit of 'creatinine'"):
-        roll_call.require_enough(analysis, ["b"], ["a", "b", "c"], is_masked=True)
+    with pytest.raises(AnabranchError, match="check the unit of 'creatinine'"):
+        fitted(hospitals("creatinine", [1], SIZES[:3]), COX | {"where": {"creatinine": {"max": 2}}})
 
 
 def test_sites_with_min_cell_are_checked():
@@ -246,8 +241,7 @@ def test_statistics_of_only_cut_points_or_with_a_criterion_are_checked_too():
     sites, where = hospitals("fever", [2]), {"fever": {"min": 38}}
 
     assert statistics(sites, [], {"hot": {"cut": "fever", "at": [38]}})["columns"][0]["other_unit"]
-    with pytest.raises(AnabranchError, match="where would select the wrong rows: 'fever' seems"):
-        statistics(sites, ["weight"], where=where)
+    assert "select the wrong rows: 'fever' seems" in statistics(sites, ["weight"], where=where)["error"]
     assert statistics(sites, ["weight"], None, where, ["fever"])["rows"] == sum(
         (each.fever >= 38).sum() for each in sites.values())
 

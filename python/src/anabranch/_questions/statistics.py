@@ -27,7 +27,7 @@ from anabranch._questions.totals.prepared_query import compared, preparation_of
 from anabranch._questions.totals.program import FitError, Program, together
 from anabranch._questions.totals.query import Column, Query
 from anabranch._questions.totals.spool import Spool
-from anabranch._questions.totals.summary import PERCENTILES, QUANTILES, without_other_units
+from anabranch._questions.totals.summary import PERCENTILES, QUANTILES, suppressed, without_other_units
 from anabranch._tables.category_column import ABSENT
 from anabranch._tables.columns import count_indices, read_columns
 from anabranch._tables.prepared_table import PreparedTable, prepared
@@ -104,10 +104,8 @@ class Statistics:
             values = self._values(column, [*selection.rows.left_out, *chosen[column.name].left_out])
             if column.categories:
                 return (yield from _categorical(column, values, limits))
-            for block in _sorted_blocks(values):
-                ordered.append(column.name, block)
-            _, own = yield from summaries.summaries([functools.partial(ordered.chunks, column.name)],
-                                                    PERCENTILES, limits, cuts, column.edges)
+            _, own = yield from summaries.summaries([_sorted(values, ordered, column.name)], PERCENTILES,
+                                                    limits, cuts, column.edges)
             return {"count": own.count, **_numbers(own), **(own.histogram or {})}
 
         steps: list[Program[Any]] = [self._other_units(limits, chosen),
@@ -116,13 +114,14 @@ class Statistics:
         found = [{"column": column.name, "count": own["count"],
                   "missing": None if own["count"] is None else rows - own["count"], **own}
                  for column, own in zip(columns, found, strict=True)]
-        notes = [*_notes(found, chosen, limits), *selection.facts["notes"]]
+        notes = [*without_other_units(self._preparation, differing, found), *_notes(found, chosen, limits),
+                 *selection.facts["notes"]]
         if empty:
             notes.append(f"{cohort.having(empty)} no row that meets the criteria, or fewer than "
                          "privacy.min_rows, so the statistics rest on the other sites")
         return {"rows": rows, "columns": found,
                 "sites": [each for each in limits.seat.sites if each not in empty],
-                "notes": without_other_units(self._preparation, differing, found) + notes,
+                "notes": notes,
                 **{key: selection.facts[key] for key in ["flow"] if key in selection.facts}}
 
     def _other_units(self, limits: Limits, chosen: Iterable[str]) -> Program[list[str]]:
@@ -162,17 +161,18 @@ def _is_present(column: Column, values: Array) -> Array:
     return np.asarray(values != ABSENT if column.categories else ~np.isnan(values))
 
 
-def _sorted_blocks(chunks: Iterable[Array]) -> Iterator[Array]:
-    """The chunks of a wide table are short, and every step of the quantile search reads each block."""
+def _sorted(chunks: Iterable[Array], spool: Spool, name: str) -> summaries.Values:
+    """Joins the short chunks of a wide table, because every step of the quantile search reads each."""
     for _, alike in itertools.groupby(chunks, lambda chunk: chunk.dtype):
-        waiting, size = [], 0
+        waiting, size = list[Array](), 0
         for chunk in alike:
             if size >= SORTED_AT_ONCE:
-                yield np.sort(np.concatenate(waiting))
+                spool.append(name, np.sort(np.concatenate(waiting)))
                 waiting, size = [], 0
             waiting.append(chunk)
             size += len(chunk)
-        yield np.sort(np.concatenate(waiting))
+        spool.append(name, np.sort(np.concatenate(waiting)))
+    return functools.partial(spool.chunks, name)
 
 
 def _categorical(column: Column, values: Iterable[Array], limits: Limits) -> Program[Document]:
@@ -199,11 +199,10 @@ def _notes(columns: Sequence[Document], chosen: dict[str, cohort.Chosen], limits
     if names := [name for name, own in chosen.items() if own.has_further]:
         yield (f"{further_text(limits, 'values')}, and count as missing, because {listed(names)} would "
                "otherwise show a few rows as a difference. The numbers are exact for the other values")
-    if names := [each["column"] for each in columns if each["count"] != 0 and each.get(
-            "mean", each["count"]) is None]:
+    if names := [each["column"] for each in columns if {"count", "mean"} & {*suppressed(each)}]:
         yield f"the numbers of {listed(names)} are suppressed, because they would show {limits.rule}"
     described = [each for each in columns if each.get("mean") is not None]
-    if names := [each["column"] for each in described if None in (each[key] for key in QUANTILES)]:
+    if names := [each["column"] for each in described if suppressed(each)]:
         yield (f"some quantiles of {listed(names)} are suppressed, because a quantile needs {limits.pooled} "
                "values on each side")
     if names := [each["column"] for each in described if "edges" not in each]:

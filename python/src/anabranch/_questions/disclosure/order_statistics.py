@@ -49,7 +49,7 @@ def quantiles(below: Callable[[Array], Array], count: int, mean: float, deviatio
     """
     intervals = dict.fromkeys(ranks_of(count, percentiles, limits), (-BEYOND, BEYOND))
     asked = {rank: _first_cuts(rank, count, mean, deviation, cuts) for rank in intervals}
-    width = min(1, deviation / 1e6) or math.inf
+    width = min(0.5, deviation / 1e6) or math.inf
     for step in itertools.count():
         if not asked:
             break

@@ -44,10 +44,7 @@ def summaries(cells: Sequence[Values], percentiles: Sequence[int], limits: Limit
     tallies = [Tally(each()) for each in every]
     is_shown = yield from together(shows_moments(each, tallies[-1], limits) for each in tallies)
     is_shown[:-1] = [all(is_shown)] * (len(every) - 1)  # a cell would follow from the others and their total
-    sent = [Moments() for _ in every]
-    for moments, values in itertools.compress(zip(sent, every, strict=True), is_shown):
-        for chunk in values():
-            moments.add(chunk)
+    sent = [_moments(each() if shown else ()) for each, shown in zip(every, is_shown, strict=True)]
     numbers, sums, squares = yield Request("counts, sums and sums of squares", [
         counts([each.size for each in tallies]), Part(np.array([each.sum for each in sent], object), SUM_BITS),
         Part(np.array([each.squares for each in sent], object), SQUARE_BITS)])
@@ -68,6 +65,13 @@ def summaries(cells: Sequence[Values], percentiles: Sequence[int], limits: Limit
     found = yield from together(map(summary, every, tallies, numbers.tolist(), sums, squares, is_shown,
                                     strict=True))
     return found if found[1:] else found * 2
+
+
+def _moments(chunks: Iterable[Array]) -> Moments:
+    found = Moments()
+    for chunk in chunks:
+        found.add(chunk)
+    return found
 
 
 def _below(values: Values, cuts: Array) -> Array:
