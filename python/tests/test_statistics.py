@@ -218,7 +218,8 @@ def test_one_column_cannot_be_asked_for_twice():
 
 
 def test_quantiles_that_an_outlier_has_blurred_in_layout_1_get_a_warning():
-    query, ages = dataclasses.replace(Query.of("rows", ["age"], {}), layout=1), [*range(20, 90)] * 10 + [999999]
+    query = dataclasses.replace(Query.of("rows", ["age"], {}), layout=1)
+    ages = [*range(20, 90)] * 10 + [999999]
     moments = Moments()
     moments.add(np.array(ages, float))
     edges = query.columns[0].edges(np.mean(ages), np.var(ages, ddof=1))

@@ -166,7 +166,8 @@ def test_a_group_of_five_has_only_its_mean_and_deviation():
              for (name, own), count in zip(arms(np.random.default_rng(1)).items(), [2, 2, 1, 0], strict=True)}
     ages = pd.concat(sites.values()).query("arm == 1").age
     assert table_one(sites, ["age"]).value["age"]["groups"]["1"] == pytest.approx({
-        "count": 5, "missing": 0, "mean": ages.mean(), "std": ages.std(), "25%": None, "50%": None, "75%": None})
+        "count": 5, "missing": 0, "mean": ages.mean(), "std": ages.std(),
+        "25%": None, "50%": None, "75%": None})
 
 
 @pytest.mark.parametrize("column", ["ill 0", "thin", "code"])

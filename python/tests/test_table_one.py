@@ -55,7 +55,8 @@ def test_every_number_equals_that_of_the_pooled_rows(seed, group, limits):
 def test_it_prints_and_exports_as_a_papers_table(tmp_path):
     rows = pd.DataFrame({"died": [0, 1] * 10, "age": np.arange(50.0, 70), "sex": list("FFMM" * 5)})
     rows.loc[:4, "age"] = None
-    table_one({"a": rows[:7], "b": rows[7:]}, "died", ["age", "sex"], NO_LIMITS).to_csv(tmp_path / "table.csv")
+    result = table_one({"a": rows[:7], "b": rows[7:]}, "died", ["age", "sex"], NO_LIMITS)
+    result.to_csv(tmp_path / "table.csv")
     assert (tmp_path / "table.csv").read_text().splitlines() == [
         "variable,died = 0,died = 1,all,SMD,p", "rows,10,10,20,,",
         '"age, mean (SD)",62.0 (4.3),62.0 (4.9),62.0 (4.5),0.000,1.000',
@@ -133,6 +134,13 @@ def test_a_cut_point_cannot_tell_the_group_of_one_row():
     assert " or " in result.table.variable.iloc[-1] and result.value["top"]["pvalue"] is None
 
 
+def test_the_counts_are_those_of_the_categories_that_a_criterion_leaves():
+    sites = tables(4)
+    found = table_one(sites, None, ["grade"], NO_LIMITS, where={"grade": {"not_in": ["low"]}}).value["grade"]
+    assert dict(zip(found["categories"], found["all"]["counts"], strict=True)) == pd.concat(
+        sites.values()).grade.value_counts().drop("low").to_dict()
+
+
 def test_a_suppressed_cell_differs_from_an_empty_one():
     rows = pd.DataFrame({"died": (np.arange(90) % 6 == 0) * 1, "age": np.arange(90.0)})
     rows = rows.assign(cost=rows.age[:30], dose=rows.age.where(rows.died == 0))
@@ -158,8 +166,9 @@ def as_stored(tmp_path, **changes):
     with tarfile.open(pathlib.Path(__file__).parent / "fixtures/analyses-4.tar.xz") as archive:
         archive.extractall(tmp_path, filter="data")
     stored = json.loads((tmp_path / "table1/result.json").read_text("utf-8"))
-    fit = stored["fit"] | {"columns": {name: column | changes for name, column in stored["fit"]["columns"].items()}}
-    return stored | {"fit": fit}
+    for column in stored["fit"]["columns"].values():
+        column.update(changes)
+    return stored
 
 
 def test_a_result_that_was_stored_without_marks_gets_them(tmp_path):

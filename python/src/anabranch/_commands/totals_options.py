@@ -78,7 +78,8 @@ def print_statistics(result: Document, style: str) -> None:
     if style == "json":
         print_json(result)
         return
-    hidden = {"edges", "counts", "below", "above", "merged", *(("variance", "other") if style == "table" else ())}
+    hidden = {"edges", "counts", "below", "above", "merged",
+              *(("variance", "other") if style == "table" else ())}
     # A table with the columns of the sites' limits would be too wide, and its warnings have the same facts.
     if style == "table" or not any(each.get(key) for each in result["columns"] for key in SITE_LISTS):
         hidden |= {*SITE_LISTS, "max_error"}

@@ -67,6 +67,8 @@ def report(analysis: Analysis, fit: Document) -> Document:
         marks += [_changes(fit, stored, label == f"{name}, {MEDIAN}") for label, _ in lines]
         *own, overall = ({"missing": absent, **each} for absent, each in zip(missing, numbers, strict=True))
         values[name] = {**tests, "groups": dict(zip(groups, own, strict=True)), ALL: overall}
+        if name in analysis.categories and analysis.version > 5:  # which a criterion may have narrowed
+            values[name]["categories"] = analysis.categories[name]
         if changes := _changes(fit, stored, "moments" in stored):
             values[name]["approximate"] = changes
     blank = dict.fromkeys(["variable", *titles, *["SMD", "p"] * bool(groups)], "")

@@ -73,7 +73,7 @@ def _hides_counts(cell: Tally, column: Tally, limits: Limits) -> Program[Array]:
 
 
 def _common(cell: Tally, limits: Limits) -> Program[tuple[Array, int]]:
-    """Returns which buckets pass, and how many of the site's values are not the usual one of such a bucket."""
+    """Returns which buckets pass, and how many of the site's values are not the usual one of those."""
     own = cell.most_common(cell.buckets(), BUCKETS)
     common = yield from limits.passes(own, if_empty=False)
     return common, cell.size - int(own[common].sum())
@@ -100,7 +100,7 @@ def safe_cuts(cell: Tally, cuts: Array, limits: Limits) -> Program[Array]:
     if limits.is_off or (yield from leaves_enough_open(kept)):
         return kept
     common, rest = yield from _common(cell, limits)
-    # A large whole number can share its bucket with another one, but it has passed if its interval is its own.
+    # Two values can share a bucket, but one that is alone in its interval has passed with that.
     if not (yield from at_any_site(rest and (open_counts(kept)[0] or not common[cell.buckets()].all()))):
         return kept
     while len(kept) > 2:

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Merges the bins of a histogram until no small count follows from it, also with the column's other numbers."""
+"""Merges a histogram's bins until no small count follows from them and the column's other numbers."""
 
 from __future__ import annotations
 

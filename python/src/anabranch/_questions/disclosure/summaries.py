@@ -46,7 +46,8 @@ def summaries(cells: Sequence[Values], percentiles: Sequence[int], limits: Limit
     is_shown[:-1] = [all(is_shown)] * (len(every) - 1)  # a cell would follow from the others and their total
     sent = [_moments(each() if shown else ()) for each, shown in zip(every, is_shown, strict=True)]
     numbers, sums, squares = yield Request("counts, sums and sums of squares", [
-        counts([each.size for each in tallies]), Part(np.array([each.sum for each in sent], object), SUM_BITS),
+        counts([each.size for each in tallies]),
+        Part(np.array([each.sum for each in sent], object), SUM_BITS),
         Part(np.array([each.squares for each in sent], object), SQUARE_BITS)])
 
     def summary(values: Values, tally: Tally, count: int, total: int, square: int, shown: bool

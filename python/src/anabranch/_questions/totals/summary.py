@@ -55,8 +55,8 @@ def frame_for_app(result: Document) -> Any:
     columns = result["columns"]
     absent = [key for key in QUANTILES if any(each["count"] and each.get(key, 0) is None for each in columns)]
     if absent:
-        warnings.warn(f"the app's statistics lack {', '.join(absent)}, because some column has too few values "
-                      "for that: leave the column out if the app needs them", AnabranchWarning, stacklevel=2)
+        warnings.warn(f"the app's statistics lack {', '.join(absent)}, because some column has too few "
+                      "values: leave that column out if the app needs them", AnabranchWarning, stacklevel=2)
     if names := [each["column"] for each in columns
                  if each["count"] == 0 or None in each.get("categories", {}).values()]:
         warnings.warn(f"the app's statistics of {units.quoted(names)} are incomplete: a merged category has "
