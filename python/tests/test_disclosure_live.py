@@ -1,0 +1,69 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The pooled test at standing sites without any privacy setting, through kills of each party."""
+
+import json
+import sys
+
+import pytest
+from analysis_sites import fitted, pd, tables
+from consortium import Consortium
+
+from anabranch._questions.disclosure.answered_rows import FILE, AnsweredRows
+
+pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")]
+SITES = tables(7, {"first": 120, "second": 200, "third": 300})
+OPT_INS = "  train: rows.csv\nanalyses: {train: {table1: [sex, ward, cost]}}\nwhere: {train: [cost]}\n"
+TABLE = {"kind": "table1", "group": "sex", "columns": ["ward"],
+         "categories": {"sex": ["F", "M"], "ward": ["medical", "surgical", "burns"]},
+         "where": {"cost": {"below": pd.concat(SITES.values())["cost"].max()}}}
+# A launch command whose process stops once, before it sends a certain step for the given time.
+HOLDS = """
+import pathlib, runpy, sys, time
+from anabranch._questions.site import QuestionSite
+
+step, times, marker = sys.argv[1], int(sys.argv[2]), pathlib.Path(__file__).with_name("holding")
+answer, seen = QuestionSite.answer, set()
+
+def hold(self, plan, sums, received):
+    found = answer(self, plan, sums, received)
+    if step in self._replay.request.about:
+        seen.add(len(sums))
+    if len(seen) == times and not marker.exists():
+        marker.touch()
+        time.sleep(600)
+    return found
+
+QuestionSite.answer, sys.argv = hold, sys.argv[4:]
+runpy.run_module(sys.argv[0], run_name="__main__")
+"""
+# The first two have sent their pads and have yet to use them, and the judge has yet to remove its own.
+STEPS = {"first": ("hidden differences", 1), "second": ("hidden differences", 4), "third": ("which cells", 8)}
+
+
+def test_kills_of_the_sites_and_the_server_during_tests_keep_the_result(tmp_path):
+    with Consortium(tmp_path, by_default=True) as study:
+        study.serve()
+        for site, rows in SITES.items():
+            study.invite(site)
+            rows.to_csv(study.home(site) / "rows.csv", index=False)
+            (script := study.home(site) / "holds.py").write_text(HOLDS)
+            launch = json.dumps([sys.executable, str(script), *map(str, STEPS[site])])
+            study.start_site(site, f"{OPT_INS}launch: {launch}\n")
+        run = study.runs.submit_analysis(TABLE)
+        study.decide(*SITES)
+
+        for site in SITES:
+            study.until((study.home(site) / "holding").exists)
+            study.kill(site)
+            if site == "second":
+                study.kill("operator")
+                study.serve()
+            study.start_site(site, OPT_INS)
+
+        found = study.runs.analysis(study.ended(run))
+        files = {site: study.home(site) / "rows.csv" for site in SITES}
+        expected = fitted(files, TABLE, memories={
+            site: AnsweredRows(file, "train", file.parent / "site-state" / FILE, is_rehearsal=True)
+            for site, file in files.items()})
+        assert found._fit == expected._fit and found.summary() == expected.summary()
+        assert "ward: surgical or burns" in found.summary() or "ward: medical or burns" in found.summary()
