@@ -146,7 +146,7 @@ def test_a_column_with_gaps_counts_as_an_answer_of_its_own(study):
     study.write(study.rows.assign(lab=(study.rows["id"] % 7 + 2.5).mask(study.rows["id"] < 30)))
     assert statistics_of(study.files, ["lab"], memories=memories_of(study.files, study.folder)
                          )["columns"][0]["count"] == 210
-    assert lacks_further_rows(study.used({"age": {"min": 16}}, ["lab"]), study.meeting("age >= 16"))
+    assert lacks_further_rows(study.used({"age": {"min": 16}}), study.meeting("age >= 16"))
 
 
 def test_sites_with_different_histories_compare_their_common_answers(study):
@@ -243,7 +243,7 @@ def test_a_damaged_memory_answers_nothing(study):
 def test_a_failed_read_does_not_void_the_memory(study, problem):
     study.used({"age": {"min": 50}})
     with mock.patch.object(CsvTable, "_text", side_effect=problem), pytest.raises(TableError) as raised:
-        AnsweredRows(study.files["a"], "train", study.folder / "a.json").about(["id"])
+        AnsweredRows(study.files["a"], "train", study.folder / "a.json").read()
     assert failure.is_temporary(raised.value) == isinstance(problem, OSError)
 
 

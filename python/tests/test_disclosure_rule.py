@@ -16,6 +16,7 @@ from tiers import size
 
 from anabranch import AnabranchError
 from anabranch._base.shareable import RefusalError
+from anabranch._questions.analyses.reports import analysis_of
 from anabranch._questions.disclosure import cohort
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import FitError
@@ -166,12 +167,13 @@ class Study:
             for label, rows in (groups | {"all": used}).items():
                 found = (own["groups"] | {"all": own["all"]})[label]
                 if name in CATEGORIES:
-                    listed = result.analysis["categories"][name]
+                    listed = analysis_of(result._document).categories[name]
                     self.categories(name, dict(zip(listed, found["counts"], strict=True)), found, rows)
                 else:
                     self.numbers(name, found, rows)
             key = "missing" if name in CATEGORIES else "mean"
-            hidden = [label for label, found in own["groups"].items() if found[key] is None]
+            hidden = [label for label, found in own["groups"].items() if found[key] is None
+                      and len(groups[label].dropna(subset=name))]
             if hidden and own["all"][key] is not None:  # these follow from all rows less the other groups
                 rest = pd.concat([groups[each] for each in hidden]).dropna(subset=name)
                 self.counted(f"hidden groups of {name}", len(rest), rest, name)

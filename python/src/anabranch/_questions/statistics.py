@@ -61,8 +61,8 @@ class Statistics:
             else:
                 self.rows, self._spool = 0, Spool()
                 self._magnitudes = {name: units.Magnitudes() for name in self._magnitudes}
-        self._cohort = cohort.Cohort(preparation, [each.name for each in query.columns], (), flow, eligible,
-                                     eligible, memory or AnsweredRows(source))
+        self._cohort = cohort.Cohort(preparation, (), flow, eligible, eligible, memory
+                                     or AnsweredRows(source))
         self._cohort.read_earlier()
 
     def _read(self, source: Any, limits: Limits) -> None:

@@ -44,7 +44,7 @@ def cohort_of(analysis: Analysis, rows: Rows) -> Cohort:
     required = [name for name in required_of(analysis) if name != SITE]
     complete = "" if not required else f"{required[0]} is known" if analysis.kind == TABLE_ONE else COMPLETE
     eligible, kept = rows.sets or ((1 << len(rows) + rows.dropped) - 1, (1 << len(rows)) - 1)
-    return Cohort(analysis.preparation, analysis.columns, [_has_value(analysis, name) for name in required],
+    return Cohort(analysis.preparation, [_has_value(analysis, name) for name in required],
                   Flow(rows.excluded, rows.listed, rows.dropped, complete), eligible, kept, rows.memory)
 
 

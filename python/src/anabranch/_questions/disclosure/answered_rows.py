@@ -48,7 +48,8 @@ class Answer:
     turn: int = 0
 
     def concerns(self, columns: Collection[str]) -> bool:
-        return not self.columns or not set(self.columns).isdisjoint(columns)
+        """Only the known values of two unrelated columns need not keep their distance."""
+        return not (self.columns and columns) or not set(self.columns).isdisjoint(columns)
 
 
 class AnsweredRows:
@@ -68,9 +69,9 @@ class AnsweredRows:
                 stored.setdefault("key", secrets.token_hex())
         self.key = bytes.fromhex(self._stored().get("key", ""))  # of the hash that chooses further rows
 
-    def about(self, columns: Collection[str]) -> list[Answer]:
+    def read(self) -> list[Answer]:
         """Those about this table, under its name or at its path, from the oldest. It loads their rows."""
-        found = [each for each in self._own(self._stored()) if each.concerns(columns)]
+        found = self._own(self._stored())
         self.conditions.load(text for each in found for text in each.conditions)
         return found
 

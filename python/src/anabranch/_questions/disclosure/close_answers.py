@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import itertools
 import random
-from collections.abc import Collection, Sequence
+from collections.abc import Sequence
 
 import numpy as np
 
@@ -31,12 +31,10 @@ class CloseAnswers:
     """One turn at choosing the rows of a question. Another is needed if `commit` returns False.
 
     every: the set of all rows of the table
-    columns: the table's columns that the question reads
     """
 
-    def __init__(self, limits: Limits, memory: AnsweredRows, every: int, columns: Collection[str], turn: int
-                 ) -> None:
-        self._limits, self._memory, self._every, self._columns = limits, memory, every, columns
+    def __init__(self, limits: Limits, memory: AnsweredRows, every: int, turn: int) -> None:
+        self._limits, self._memory, self._every = limits, memory, every
         self._run, self._turn = limits.terms.test.run, turn
         # Where the site's own sums can be seen, its own differences must be large enough too.
         self._own = limits.own if limits.terms.is_exposed else 1
@@ -49,7 +47,7 @@ class CloseAnswers:
     def _read(self) -> list[Answer]:
         """After a restart, the answers that others have stored since this turn's are no longer earlier."""
         earlier = itertools.takewhile(lambda each: each.run != self._run or each.turn < self._turn,
-                                      self._memory.about(self._columns))
+                                      self._memory.read())
         return [each for each in earlier if each.run != self._run]
 
     def apart(self, whole: RowSet, groups: list[RowSet], known: Sequence[int], columns: Sequence[str] = (),
@@ -62,8 +60,7 @@ class CloseAnswers:
         known: the sets that count as answered anyway
         columns: as in `Answer`
         """
-        earlier = yield from self._aligned([each for each in self._earlier
-                                            if each.concerns(columns or self._columns)])
+        earlier = yield from self._aligned([each for each in self._earlier if each.concerns(columns)])
         attempts, shares = np.zeros(len(groups), int), list[Share | None]()
         for _ in range(MOST_ATTEMPTS):
             further = [position for group, attempt, share in zip(groups, attempts, shares, strict=False)
@@ -99,7 +96,7 @@ class CloseAnswers:
         self._memory.add([answer for _, answer in self._chosen])
         later = [each for each in self._read() if each.id not in self._compared]
         is_close = any(is_small(self._differences(
-            [rows], [], [each for each in later if each.concerns(answer.columns or self._columns)]),
+            [rows], [], [each for each in later if each.concerns(answer.columns)]),
             max(self._limits.pooled, self._own)).any() for rows, answer in self._chosen)
         return not (yield from self._limits.terms.test.any_site(np.array([is_close])))[0]
 

@@ -29,12 +29,11 @@ from anabranch._tables.preparation import Preparation
 class Cohort:
     """What a site has found in its table. The sets are those of `row_sets`.
 
-    columns: the question's. required: the conditions of a complete row
+    required: the conditions of a complete row
     eligible: the set that meets the criteria. complete: its complete rows
     """
 
     preparation: Preparation
-    columns: Sequence[str]
     required: Sequence[str]
     flow: Flow
     eligible: int = 0
@@ -47,7 +46,7 @@ class Cohort:
 
     def read_earlier(self) -> None:
         """Finds the rows of the earlier answers now, so that a fault comes before other sites wait."""
-        self.memory.about(self.preparation.sources(self.columns))
+        self.memory.read()
         self.taken_as_answered()
 
     def taken_as_answered(self) -> list[int]:
@@ -157,8 +156,7 @@ class _Turn:
         self._cohort, self._limits, self._groups, self._parts = cohort, limits, groups, parts
         self._eligible = RowSet(cohort.eligible, frozenset(row_sets.conditions_of(cohort.preparation)))
         self._whole = self._eligible.narrowed(cohort.complete, cohort.required)
-        self.answers = CloseAnswers(limits, cohort.memory, cohort.every,
-                                    cohort.preparation.sources(cohort.columns), number)
+        self.answers = CloseAnswers(limits, cohort.memory, cohort.every, number)
 
     def rows(self) -> Program[tuple[Chosen, bool]]:
         """Also returns whether the eligible rows are close to an earlier set."""
