@@ -66,7 +66,7 @@ class Platforms(Consortium):
         return self.python(name, "-m", "anabranch", *arguments)
 
     def start(self, name, *arguments, program=("-m", "anabranch"), at=None):
-        command = [python_of(at or name), *program, *map(str, arguments)]
+        command = [python_of(at or name), *program, *map(str, self._with_consent(name, arguments))]
         self.processes[name] = process = subprocess.Popen(command, **self._options(at or name))
         with process.stdout, (self.home(name) / "output.txt").open("wb") as log:
             subprocess.Popen(["cat"], stdin=process.stdout, stdout=log)

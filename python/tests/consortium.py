@@ -123,12 +123,17 @@ class Consortium(contextlib.AbstractContextManager):
         assert done.returncode == status, done.stdout + done.stderr
         return done.stderr if status else done.stdout
 
+    def _with_consent(self, name, arguments):
+        """Prepares the start of a server or a site as `by_default` says, and returns its arguments."""
+        command = None if self.by_default or not arguments else arguments[0]
+        if command == "site" and (file := self.home(name) / "site.yaml").exists():
+            file.write_text(consenting(file.read_text("utf-8")), "utf-8")
+        if command in ("serve", "run-manager"):
+            return command, "--set=protection.kind=plain", *arguments[1:]
+        return arguments
+
     def start(self, name, *arguments, program=THIS):
-        if not self.by_default and program == THIS:
-            if arguments[0] in ("serve", "run-manager"):
-                arguments = arguments[0], "--set=protection.kind=plain", *arguments[1:]
-            elif arguments[0] == "site" and (file := self.home(name) / "site.yaml").exists():
-                file.write_text(consenting(file.read_text("utf-8")), "utf-8")
+        arguments = self._with_consent(name, arguments) if program == THIS else arguments
         with (self.home(name) / "output.txt").open("w") as log:
             self.processes[name] = subprocess.Popen(
                 [*program, *map(str, arguments)], stdout=log, stderr=log, **self._options(name))

@@ -5,7 +5,7 @@ import shutil
 
 import numpy as np
 import pytest
-from consortium import Consortium, write_app
+from consortium import Consortium, consenting, write_app
 from safetensors.numpy import load_file
 
 from anabranch._apps.folder import AppFolder
@@ -60,8 +60,8 @@ class Study(Consortium):
         assert self.ended(first).state == "finished"
 
     def configure(self, site, max_runs):
-        (self.home(site) / "site.yaml").write_text(
-            f"data: {{table: table.csv}}\nstatistics: {{table: [age, bmi]}}\nmax_runs: {max_runs}\n")
+        (self.home(site) / "site.yaml").write_text(consenting(
+            f"data: {{table: table.csv}}\nstatistics: {{table: [age, bmi]}}\nmax_runs: {max_runs}\n"))
 
     def summarize(self, column):
         return self.runs.submit_statistics("table", [column], settings=MASKED)
