@@ -61,7 +61,9 @@ def test_one_confirmation_serves_every_kind_of_run(study):
     files = {site: study.home(site) / "rows.csv" for site in SITES}
     assert study.runs.analysis(fit)._fit == fitted(files, GLM)._fit
     some = list(SITES)[1:]
-    ages = study.runs.statistics(study.runs.submit_statistics("train", ["age"], sites=some, settings=MASKED))
+    fewer = study.runs.submit_statistics("train", ["age"], sites=some, settings=MASKED)
+    study.decide(*some)  # they consent for the site that is missing, and confirm no keys
+    ages = study.runs.statistics(fewer)
     assert ages.loc["age", "count"] == sum(SITES[site]["age"].count() for site in some)
     scored = study.ended(study.runs.submit_evaluation(fit))
     assert (scored.state, scored.effective_settings["protection.scheme"]) == ("finished", "between-sites")

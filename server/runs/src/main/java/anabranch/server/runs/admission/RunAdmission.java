@@ -128,7 +128,10 @@ public record RunAdmission(
     Map<String, String> resolved =
         RunPatience.ofRounds(given, settings.validate(given, sites.size()), sites.size());
     FederationConfig config = settings.validate(resolved, sites.size());
-    boolean needsCurrent = !trains || SharedLowRank.of(config.encoding()).isPresent();
+    boolean needsCurrent =
+        !trains
+            || SharedLowRank.of(config.encoding()).isPresent()
+            || config.privacy().protection().masksWideParameters();
     requireProtocol(
         sites, openers, needsCurrent ? ProtocolVersion.CURRENT : ProtocolVersion.RELEASE_0_5);
     int offered =
