@@ -15,7 +15,7 @@ from playwright.sync_api import expect, sync_playwright
 
 PYTHON = pathlib.Path(__file__).resolve().parents[1] / "python"
 sys.path[:0] = [str(PYTHON / "src"), str(PYTHON / "tests")]
-from analysis_sites import sums_of  # noqa: E402
+from analysis_sites import statistics_of, sums_of  # noqa: E402
 from consortium import Consortium  # noqa: E402
 
 from anabranch._base import documents  # noqa: E402
@@ -23,7 +23,7 @@ from anabranch._questions.analyses import forest_plot  # noqa: E402
 from anabranch._questions.analyses.definition import Analysis  # noqa: E402
 from anabranch._questions.analyses.reports import report  # noqa: E402
 from anabranch._questions.analyses.results import result_from  # noqa: E402
-from anabranch._questions.disclosure.limits import RELEASED, Limits  # noqa: E402
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits  # noqa: E402
 
 MARKUP = "<img src=x onerror=alert(1)>"
 FORMULA = "=cost, in euros, of the stays in the twelve months before the admission"
@@ -33,13 +33,13 @@ DESCRIPTION = COHORT | {"kind": "table1", "group": "treated", "columns": ["age",
                         "categories": {"treated": [0, 1], "ward": ["icu", MARKUP, "day care"]}}
 PRODUCTS = {"kind": "cox", "time": "days", "event": "died", "categories": {"frail": [0, 1]},
             "terms": ["treated", "age", "frail", "treated:age", "frail:treated", "treated:@site"]}
-(BY_SITE, TABLE_ONE, WITHHELD, COX, PRODUCT, OLDER_PRODUCT, CURVES, LINEAR, TREES, DIVERGING,
- SUSPENDED) = range(5, 16)
+(BY_SITE, TABLE_ONE, VETOED, COX, PRODUCT, OLDER_PRODUCT, CURVES, LINEAR, TREES, DIVERGING,
+ SUSPENDED, STATISTICS) = range(5, 17)
 ANALYSES = {
     BY_SITE: COHORT | {"kind": "glm", "family": "binomial", "outcome": "died",
                        "terms": ["treated", "band", "@site", "treated:@site"]},
     TABLE_ONE: DESCRIPTION,
-    WITHHELD: DESCRIPTION,
+    VETOED: DESCRIPTION,
     COX: {"kind": "cox", "time": "days", "event": "died", "terms": ["treated", "age", "frail"]},
     PRODUCT: PRODUCTS,
     OLDER_PRODUCT: PRODUCTS,
@@ -93,13 +93,28 @@ def fill(store):
     sites = tables()
     for run, asked in ANALYSES.items():
         # Only one count is below 120: the treated rows of the middle band at the smallest site.
-        limits = Limits(120) if run == WITHHELD else RELEASED
+        limits = Limits(120) if run == VETOED else NO_LIMITS
         result = report(Analysis.of(asked), sums_of(sites, asked, limits)[0], list(sites))
         if run == OLDER_PRODUCT:  # as release 0.5 has stored it
             result["version"] = 4
             for row in *result["table"], *result["site_effects"]:
                 del row["condition"]
         add_run(store, run, asked, {"reason": "version 0 has reached stop.target"}, result)
+    add_statistics(store, sites)
+
+
+def add_statistics(store, sites):
+    for name, rows in sites.items():
+        rows["local"], rows["visits"] = rows["age"] if name == "north" else np.nan, rows["days"] // 100
+        rows["unit"] = rows["ward"] if name == "north" else None
+        rows["ward"] = np.where(rows.index < 1, "rare", np.where(rows.index % 3, "icu", MARKUP))
+    result = statistics_of(sites, ["pressure", "visits", "local"],
+                           dict.fromkeys(["ward", "unit"], ["icu", MARKUP, "rare"]))
+    del result["sums"]
+    shutil.copytree(PYTHON / "tests/fixtures/totals-4/run-store/1", draft := store / "draft")
+    documents.write(draft / "run.json", documents.read(draft / "run.json") | {"id": STATISTICS})
+    documents.write(draft / "result.json", result)
+    draft.rename(store / str(STATISTICS))
 
 
 def add_suspended(store):
@@ -230,13 +245,23 @@ def table_one(reader):
     expect(reader.page.locator("#results")).not_to_contain_text("biased")
 
 
-def withheld_values(reader):
-    reader.open_result(WITHHELD)
-    expect(reader.page.get_by_text("the p-value and SMD of 'band' can be biased")).to_be_visible()
-    for table in reader.table("Table 1"), pd.read_csv(reader.download("CSV: the main table")):
-        marked = table[table["approximate"] == "values withheld"]["variable"]
-        assert list(marked) == [name for name in table["variable"] if name.startswith("band")] != []
-    reader.has_the_exported_csv(WITHHELD)
+def merged_categories(reader):
+    reader.open_result(VETOED)
+    expect(reader.page.get_by_text("categories of 'band' are merged")).to_be_visible()
+    table = reader.table("Table 1").set_index("variable")
+    assert table["p"]["band, n (%)"] == "" and any(" or " in name for name in table.index)
+    reader.has_the_exported_csv(VETOED)
+
+
+def statistics(reader):
+    page = reader.page
+    page.goto(reader.address.replace("#", f"run/{STATISTICS}/#"))
+    expect(page.locator("#results svg")).to_have_count(3)
+    assert list(reader.table("Columns")["mean"] == "suppressed") == [False, False, True, False, False]
+    expect(page.locator("#results svg").first).to_contain_text("rows per unit")
+    expect(page.locator("#results")).to_contain_text(f"merged: {MARKUP} or rare")
+    expect(page.locator("img")).to_have_count(0)
+    reader.look("statistics")
 
 
 def cox(reader):
@@ -318,8 +343,8 @@ def run_list(reader):
     reader.look("list")
 
 
-STEPS = (older_results, effects_by_site, table_one, withheld_values, cox, products, survival, plain_axes,
-         failures, run_list)
+STEPS = (older_results, effects_by_site, table_one, merged_categories, statistics, cox, products, survival,
+         plain_axes, failures, run_list)
 
 
 def check(addresses, store):

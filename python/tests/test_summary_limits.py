@@ -101,6 +101,16 @@ def test_the_mean_and_the_histogram_do_not_count_a_rare_value(last):
     assert described(*common, bins=(0, 4, 4))["counts"] == [55, 36, 25, 15]
 
 
+def test_a_histogram_ends_with_its_values_unless_that_would_show_an_outlier():
+    def first(*outliers, rows):
+        values = np.repeat(np.arange(0.0, 12), [rows, *[40] * 11])
+        found = described(np.append(values[::3], outliers), values[1::3], values[2::3], bins=(-20, 20, 40))
+        return found["edges"][0], found["below"]
+
+    assert (first(rows=30), first(-9, rows=30)) == ((0, 0), (1, 31))
+    assert first(-9, rows=5) == first(-90, rows=5) == first(rows=6) == (1, 6)
+
+
 @pytest.mark.parametrize("seed", range(3))
 def test_no_few_values_lie_between_an_edge_and_a_quantile(seed):
     values = np.random.default_rng(seed).normal(50, 10, 400)

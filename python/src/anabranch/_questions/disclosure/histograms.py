@@ -3,16 +3,18 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Iterable
+from typing import Any
 
 import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.disclosure import coded_values
+from anabranch._questions.disclosure import coded_values, merging
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.pooled_test import Range
-from anabranch._questions.totals.program import Program, Request, counts
+from anabranch._questions.totals.program import Program, Request, counts, together
 
 
 def histogram(below: Callable[[Array], Array], cell: coded_values.Tally, edges: Array, ranks: Iterable[int],
@@ -40,12 +42,30 @@ def histogram(below: Callable[[Array], Array], cell: coded_values.Tally, edges: 
 
 def _passing(own: Array, limits: Limits) -> Program[Array]:
     """Returns the indices of the edges. own: the values below the bins, in each, and above them"""
-    keeps_low, keeps_high = (yield from limits.passes(own[[0, -1]])).tolist()
-    inner = own[1:-1].copy()
-    inner[0] += own[0] * (not keeps_low)
-    inner[-1] += own[-1] * (not keeps_high)
-    ends = yield from limits.intervals(inner)
-    return np.array([0] * keeps_low + ends[:len(ends) - (not keeps_high)], np.intp)
+    if limits.is_off:
+        return np.arange(len(own) - 1)
+    steps: list[Program[Any]] = [limits.intervals(own), _extent(own, limits)]
+    ends, extent = yield from together(steps)
+    return np.array(sorted({*ends, *extent} - {0, len(own)} if ends else ()), np.intp) - 1
+
+
+def _extent(own: Array, limits: Limits) -> Program[list[int]]:
+    """Returns the start of the first passing range and the end of the last, if no value lies beyond them.
+
+    The range must also be large. Otherwise a total of 6 would show that exactly one value lies beyond it.
+    """
+    # These are the tests of `Limits.intervals`, so they show nothing more.
+    ranges = yield from merging.smallest_ranges(
+        own, functools.partial(limits.passes, if_empty=False, vetoes=False))
+    if not len(ranges):
+        return []
+    first, last = ranges[[0, -1]]
+    large = 2 * limits.pooled - 1
+    inside = np.minimum([own[slice(*first)].sum(), own[slice(*last)].sum()], large)
+    is_beyond = np.array([own[:first[0]].any(), own[last[1]:].any()])
+    most, sites = large * len(limits.seat.sites), len(limits.seat.sites)
+    is_open = yield from limits.is_below(inside - most * is_beyond, large, -most * sites)
+    return list(np.array([first[0], last[1]])[~is_open].tolist())
 
 
 def _is_near(running: Array, ranks: Iterable[int], limits: Limits) -> Program[Array]:

@@ -52,23 +52,32 @@ function addNotes(section, notes) {
 }
 
 function addHistogram(plots, file, { column, edges, counts, below, above }) {
-  const bins = d3.range(counts.length).filter(bin => counts[bin]);
+  const bins = counts.map((count, bin) => ({ count, low: edges[bin], high: edges[bin + 1] })).filter(bin => bin.count);
+  const widthOfBin = bin => bin.high - bin.low;
+  // The first interval of whole numbers begins at the lowest one, and would tower over the others.
+  if (!below && bins.length > 1) bins[0].low = Math.min(bins[0].low, bins[0].high - widthOfBin(bins[1]));
+  const isEven = !bins.length || d3.max(bins, widthOfBin) < 1.01 * d3.min(bins, widthOfBin);
+  const heightOf = bin => isEven ? bin.count : bin.count / widthOfBin(bin);
   const outside = below + above ? ` (${plainNumber(below)} below and ${plainNumber(above)} above the bins)` : "";
   addFigure(plots, column + outside, file, (svg, width) => {
-    const x = d3.scaleLinear().domain([edges[bins[0] ?? 0], edges[(bins.at(-1) ?? counts.length - 1) + 1]]);
-    const y = d3.scaleLinear().domain([0, d3.max(counts) || 1]).nice();
-    addAxes(svg, width, { x, y, xLabel: column, yLabel: "rows", isCount: true }).attr("fill", MARK).selectAll("rect").data(bins).join("rect")
-      .attr("x", bin => x(edges[bin])).attr("width", bin => x(edges[bin + 1]) - x(edges[bin]))
-      .attr("y", bin => y(counts[bin])).attr("height", bin => y(0) - y(counts[bin]));
+    const x = d3.scaleLinear().domain([bins[0]?.low ?? edges[0], bins.at(-1)?.high ?? edges.at(-1)]);
+    const y = d3.scaleLinear().domain([0, d3.max(bins, heightOf) || 1]).nice();
+    addAxes(svg, width, { x, y, xLabel: column, yLabel: isEven ? "rows" : "rows per unit", isCount: isEven })
+      .attr("fill", MARK).selectAll("rect").data(bins).join("rect")
+      .attr("x", bin => x(bin.low)).attr("width", bin => x(bin.high) - x(bin.low))
+      .attr("y", bin => y(heightOf(bin))).attr("height", bin => y(0) - y(heightOf(bin)));
     return PLOT.height;
   });
 }
 
-function addCategories(plots, file, { column, categories, other }) {
-  const all = d3.sort(Object.entries(categories), ([, count]) => -count);
-  const rest = other + d3.sum(all.slice(MOST_CATEGORIES), ([, count]) => count);
+function addCategories(plots, file, { column, categories, other, merged }) {
+  const named = Object.entries(categories).filter(([, count]) => count !== null);
+  const joined = merged ? [...merged.categories, ...(merged.other ? ["(other)"] : [])].join(" or ") : "";
+  const all = d3.sort(merged ? [...named, [joined, merged.count]] : named, ([, count]) => -count);
+  const rest = (other ?? 0) + d3.sum(all.slice(MOST_CATEGORIES), ([, count]) => count);
   const bars = all.slice(0, MOST_CATEGORIES);
-  addFigure(plots, column + (rest ? ` (${plainNumber(rest)} in other categories)` : ""), file, (svg, width) => {
+  const remarks = [rest && `${plainNumber(rest)} in other categories`, merged && `merged: ${shortened(joined, FILE_WIDTH)}`].filter(Boolean);
+  addFigure(plots, column + (remarks.length ? ` (${remarks.join("; ")})` : ""), file, (svg, width) => {
     const x = wholeScale([0, bars[0][1] || 1]).nice();
     const y = d3.scaleBand().domain(bars.map(([name]) => name).reverse()).padding(0.2);
     addAxes(svg, width, { x, y, xLabel: "rows" }).attr("fill", MARK).selectAll("rect").data(bars).join("rect")
@@ -85,16 +94,22 @@ function addSections(section, run, result, suffix = "") {
   }
 }
 
+/** As `suppressed` in the Python package. Other absent numbers are undefined, or have a note of their own. */
+const isSuppressed = (column, name) => column[name] === null && column.count !== 0 && !column.other_unit
+  && !("max_error" in column) && !(column.count === 1 && name === "std");
+
 function addStatistics(section, run) {
   const { columns, sites, notes } = results.get(run.id);
   addHeading(section, run, `statistics of ${run.app} at ${siteNames(sites)}`);
   addNotes(section, notes);
   const rows = columns.map(column =>
     Object.fromEntries(["column", "count", "missing", "mean", "std", "25%", "50%", "75%"].map(name => [name, column[name]])));
-  addDownload(addTable(section, "Columns", rows), "Columns", `run-${run.id}-result.csv`, () => csvOf(rows));
+  const shown = rows.map((row, index) => Object.fromEntries(Object.entries(row)
+    .map(([name, value]) => [name, isSuppressed(columns[index], name) ? "suppressed" : value])));
+  addDownload(addTable(section, "Columns", shown), "Columns", `run-${run.id}-result.csv`, () => csvOf(rows));
   const plots = section.append("div").attr("class", "plots");
   columns.forEach((column, index) => {
-    if (column.categories ?? column.counts) (column.categories ? addCategories : addHistogram)(plots, `run-${run.id}-column-${index + 1}`, column);
+    if (column.count !== null && (column.categories ?? column.counts)) (column.categories ? addCategories : addHistogram)(plots, `run-${run.id}-column-${index + 1}`, column);
   });
   addSections(section, run, results.get(run.id));
 }
