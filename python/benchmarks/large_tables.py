@@ -22,9 +22,11 @@ import numpy as np
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "src"))
 from anabranch import Invitation, PrivacyFloor, read_table  # noqa: E402
 from anabranch._protocol.transport.console import Console  # noqa: E402
-from anabranch._questions.totals.exchange import contribute, publish_totals, settings_for  # noqa: E402
+from anabranch._questions.disclosure.limits import Limits  # noqa: E402
+from anabranch._questions.site import QuestionSite  # noqa: E402
+from anabranch._questions.statistics import Statistics  # noqa: E402
+from anabranch._questions.totals.exchange import publish_totals, settings_of_question  # noqa: E402
 from anabranch._questions.totals.query import Query  # noqa: E402
-from anabranch._questions.totals.statistics import SiteStatistics, layout_of  # noqa: E402
 from anabranch._simulation.server.jvm import Jvm  # noqa: E402
 
 QUERY = Query.of("rows", {"age": None, "dose": (0, 10)}, {"ward": ["a", "b", "c"]})
@@ -47,19 +49,20 @@ def write_tables(folder: pathlib.Path) -> list[pathlib.Path]:
 
 def site(file: pathlib.Path, brokers: str) -> None:
     state, began = file.with_name(f"{file.name}.state"), time.process_time()
-    totals = contribute(Invitation("tables", [brokers], file.name), state, layout_of(QUERY),
-                        SiteStatistics(file, QUERY), PrivacyFloor(), Console(quiet=True))
-    assert totals[0]["rows"] == [len(KINDS) * sum(MILLIONS) * 1_000_000]
+    own = Statistics(file, QUERY, limits := Limits(is_masked=False), folder=file.parent)
+    outcome = QuestionSite(own.program, limits, own.digest).take_part(
+        Invitation("tables", [brokers], file.name), state, PrivacyFloor(), Console(quiet=True))
+    assert outcome["result"]["rows"] == len(KINDS) * sum(MILLIONS) * 1_000_000
     peak, = re.findall(r"VmHWM:\s+(\d+)", pathlib.Path("/proc/self/status").read_text())
     sent = sum(json.loads(line).get("bytes", 0) for line in (state / "sent.jsonl").read_text().splitlines())
     print(json.dumps({"CPU s": time.process_time() - began, "peak MiB": int(peak) / 1024, "kB": sent / 1e3}))
 
 
 def main() -> None:
-    settings = {**settings_for(layout_of(QUERY), {"round.deadline": "1h"}), "federation": "tables",
-                "cohort.size": len(KINDS) * len(MILLIONS)}
+    settings = {**settings_of_question({"round.deadline": "1h", "protection.kind": "plain"}),
+                "federation": "tables", "cohort.size": len(KINDS) * len(MILLIONS)}
     with tempfile.TemporaryDirectory() as folder, Jvm(settings) as jvm:
-        publish_totals(None, Invitation("tables", [jvm.brokers]))
+        publish_totals(None, Invitation("tables", [jvm.brokers]), streams=True)
         jvm.submit()
         sites = {file.name: subprocess.Popen([sys.executable, __file__, file, jvm.brokers],
                                              stdout=subprocess.PIPE)

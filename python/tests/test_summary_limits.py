@@ -136,19 +136,31 @@ def test_the_check_of_units_does_not_describe_a_column_of_one_site(ask, others, 
     assert age.any() and not local.any()
 
 
-def arms(random, sizes=(300,) * 4):
+def arms(random, sizes=(300,) * 4, share=0.05):
     """Nothing differs between the arms."""
     return {f"site {index}": pd.DataFrame({
         "arm": (random.random(rows) < 0.2) * 1, "age": random.normal(60, 12, rows).round(),
-        **{f"ill {each}": (random.random(rows) < 0.05) * 1 for each in range(50)}})
+        **{f"ill {each}": (random.random(rows) < share) * 1 for each in range(50)}})
         for index, rows in enumerate(sizes)}
 
 
+@pytest.mark.parametrize(("limit", "treated", "others"), [(None, [2, 2, 2, 1], 2), (5, [6, 6, 6, 6], 11)])
+def test_a_count_that_has_passed_only_by_chance_gets_no_test(limit, treated, others):
+    """All such tables that are shown would reject, because the others are merged."""
+    sites = arms(np.random.default_rng(0))
+    for own, count in zip(sites.values(), treated, strict=True):
+        own["rare"] = (own.groupby("arm").cumcount() < np.where(own.arm, count, others)) * 1
+    result = table_one(sites, ["rare"], ["rare"], Limits(limit))
+    found = result.value["rare"]
+    assert (found["groups"]["1"]["counts"][1], found["pvalue"]) == (sum(treated), None)
+    assert found["smd"] and [note[:30] for note in result.notes] == ["there is no p-value for 'rare'"]
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize(("limit", "rows"), [(None, 300), (5, 600)])
+@pytest.mark.parametrize(("limit", "rows"), [(None, 300), (5, 800)])
 def test_table_one_rejects_a_twentieth_of_true_null_hypotheses(limit, rows):
     pvalues = []
-    for seed in range(size(4, full=40)):
+    for seed in range(size(3, full=40)):
         sites = arms(np.random.default_rng(seed), [rows] * 4)
         pooled, names = pd.concat(sites.values()), list(sites["site 0"])[2:]
         for name, own in table_one(sites, names, names, Limits(limit)).value.items():

@@ -67,12 +67,15 @@ def _by_group[T](found: Sequence[T], parts: Parts, size: int) -> list[T | None]:
 
 def _categorical(cells: Sequence[Array], categories: int, parts: Parts, size: int, limits: Limits
                  ) -> Program[Document]:
-    found = yield from summaries.categories(
-        np.array([np.bincount(each.astype(np.intp), minlength=categories) for each in cells]).T, limits)
+    rows = np.array([np.bincount(each.astype(np.intp), minlength=categories) for each in cells])
+    found = yield from summaries.categories(rows.T, limits)
+    is_selective = len(parts) == size > 1 and not found.merged and not (
+        yield from summaries.is_testable(rows, np.array(found.counts[:-1]), limits))
     together = found.together or [0] * len(found.counts)
     present = [sum(filter(None, own)) + more for own, more in zip(found.counts, together, strict=True)]
     return {"present": _by_group(present, parts, size), "counts": _by_group(found.counts, parts, size),
-            "merged": found.merged, "together": _by_group(together, parts, size)}
+            "merged": found.merged, "together": _by_group(together, parts, size),
+            "is_selective": is_selective}
 
 
 def _numeric(cells: Sequence[Array], parts: Parts, size: int, limits: Limits, cuts: int) -> Program[Document]:
@@ -101,5 +104,8 @@ def _notes(rows: Rows, columns: Document, limits: Limits) -> list[str]:
              if any(moments and moments[1] is not None and None in own for moments, own
                     in zip(column.get("moments", ()), column.get("quartiles", ()), strict=True))],
         f"categories of {{}} are merged, and there is no test, because a count would show {limits.rule}":
-            [name for name, column in columns.items() if column.get("merged")]}
+            [name for name, column in columns.items() if column.get("merged")],
+        "there is no p-value for {}, because its expected counts are below the limits. Such a table is shown "
+        "only if a count is unusually high, so a test would reject too often: merge rare categories":
+            [name for name, column in columns.items() if column.get("is_selective")]}
     return [text.replace("{}", listed(names)) for text, names in notes.items() if names]

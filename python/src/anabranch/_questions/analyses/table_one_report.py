@@ -45,6 +45,8 @@ def report(analysis: Analysis, fit: Document) -> Document:
         if name in analysis.categories:
             if is_whole and groups:
                 tests, is_sparse = _of_counts(np.array(column["counts"][:-1]), analysis.version)
+                if column.get("is_selective"):
+                    tests, is_sparse = NO_TESTS | {"smd": tests["smd"]}, False
                 sparse += [name] * is_sparse
                 exact += [name] * (tests["statistic"] is None and tests["pvalue"] is not None)
             numbers, lines = _categorical(name, analysis.categories[name], column.get("merged", []),

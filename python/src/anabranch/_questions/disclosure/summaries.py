@@ -20,6 +20,7 @@ from anabranch._questions.disclosure.histograms import histogram
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.moments import SQUARE_BITS, SUM_BITS, Moments, mean_and_variance
 from anabranch._questions.totals.program import Program, Request, counts, together
+from anabranch._questions.totals.small_cells import is_small
 from anabranch._tables.narrow_floats import count_below
 
 Values = Callable[[], Iterable[Array]]  # gives the site's values of one cell in chunks, each of them sorted
@@ -101,6 +102,21 @@ def categories(rows: Array, limits: Limits) -> Program[Categories]:
     return Categories([[alone[index][cell] if index in alone else None for index in range(len(rows))]
                        for cell in range(rows.shape[1] + 1)],
                       merged, by_part[parts.index(merged)] if merged else [])
+
+
+def is_testable(own: Array, total: Array, limits: Limits) -> Program[bool]:
+    """Whether the expected counts of a table pass too. own, total: the site's counts, and the pooled ones
+
+    Otherwise a table is shown only if a count is high by chance, so its test would reject far too often.
+    """
+    def expects_few(cells: Array, least: int) -> bool:
+        expected = np.outer(cells.sum(axis=1), cells.sum(axis=0)) / max(cells.sum(), 1)
+        return least > 1 and bool(is_small(expected, least).any())
+
+    if expects_few(total, limits.pooled):
+        return False
+    return not (limits.terms.has_vetoes
+                and (yield from limits.terms.test.any_site(np.array([expects_few(own, limits.own)])))[0])
 
 
 def in_batches[T](programs: Iterable[Program[T]], size: int) -> Program[list[T]]:
