@@ -109,7 +109,7 @@ def test_a_question_can_state_that_sites_have_different_values():
 
 
 def test_a_model_has_only_the_categories_that_its_criteria_keep():
-    sites = {"a": site(9), "b": site(10, HABITS[:2]), "c": site(11)}
+    sites = {"a": site(9), "b": site(10, HABITS[:2]), "c": site(11), "d": site(12)}
     result = fitted(sites, MODEL | FORMS["in"] | {"terms": ["smoking"], "categories": {"smoking": HABITS}})
     rows = pd.concat(sites.values()).query("smoking != 'never'")
     expected = formulas.ols("fev ~ C(smoking, levels=['former', 'current'])", rows).fit()

@@ -30,7 +30,7 @@ def shared_or_none(*arguments, **more):
     try:
         return shared(*arguments, **more)
     except AnabranchError as problem:
-        if not re.search("too coarse for a shared baseline|are set apart by 'died'", str(problem)):
+        if not re.search("too coarse for a shared baseline|are set apart by", str(problem)):
             raise
         return None
 

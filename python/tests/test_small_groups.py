@@ -80,7 +80,7 @@ def test_rows_that_leave_before_the_first_event_hide_nobody():
     rows = hospitals(days=lambda rows, one: np.where(early(rows), 0, rows.days),
                      died=lambda rows, one: rows.died * ~early(rows), x=lambda rows, one: early(rows) + one)
     for analysis in COX, SHARED:
-        for limits in MASKED, Limits(5):
+        for limits in Limits(shows_own=True), Limits(5, shows_own=True):  # the rows are at one site
             with pytest.raises(RefusalError, match="'x'"):
                 checked(rows, with_terms(analysis, "x"), limits)
 

@@ -176,12 +176,12 @@ class RegressionResult(AnalysisResult):
 
     @property
     def site_effects(self) -> Any:
-        """With "@site", a pandas DataFrame with each site's effects; otherwise None."""
+        """If the sites have shown their effects of "@site", a pandas DataFrame with them; otherwise None."""
         return self._section("site_effects")
 
     @property
     def heterogeneity(self) -> Any:
-        """With "@site", a pandas DataFrame that tests whether each effect is the same at all sites."""
+        """With those effects, a pandas DataFrame that tests whether each effect is the same at all sites."""
         return self._section("heterogeneity")
 
     @property

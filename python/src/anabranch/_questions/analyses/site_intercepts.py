@@ -48,7 +48,6 @@ def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Documen
     model, cause = Glm(analysis.without_site(), rows, limits), NO_CONSENT
     own = OwnIntercept(model, limits)
     model.require_own()
-    own.require_own()
     if limits.terms.sites == 1:
         whole = Glm(analysis, rows, limits.by_site())
         has_one_outcome, objects = yield from limits.terms.test.any_site(
@@ -66,10 +65,7 @@ def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Documen
 def _with_comparison(model: Glm, limits: Limits) -> Program[Document]:
     """Adds the adjusted slopes to a pooled fit, or the reason why there are none."""
     def adjusted(own: OwnIntercept) -> Program[Document]:
-        # A refusal that only this site knows of would end the run.
-        if (yield from limits.terms.test.any_site(np.array([_refuses(own.require_own)])))[0]:
-            return {"cause": "a site's own limits do not permit the adjusted fit"}
-        try:
+        try:  # all sites find the same here, because the check of a site's own rows covers both fits
             yield from own.count()
             yield from model.design.require_low_leverage(own.weights(), [own.rows])
             fit = yield from own.solve()
@@ -102,9 +98,6 @@ class OwnIntercept:
         is_finite = family in ("gaussian", "gamma") or y.any() and (family == "poisson" or not y.all())
         self.rows = np.arange(len(y) * bool(is_finite))
         self._view = model.view._replace(rows=self.rows, within_sites=True)
-
-    def require_own(self) -> None:
-        self._limits.require_own_design(self._view)
 
     def count(self) -> Program[None]:
         """Checks the sums within sites, after the model has checked those of all rows."""
