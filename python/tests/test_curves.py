@@ -3,9 +3,11 @@
 
 import numpy as np
 import pytest
-from analysis_sites import categories_of, fitted, pd, tables
+from analysis_sites import categories_of, fitted, pd, run, seats, tables
 from tiers import size
 
+from anabranch._questions.analyses import kinds
+from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 lifelines = pytest.importorskip("lifelines")
@@ -124,7 +126,7 @@ def test_the_sites_of_a_few_rows_are_not_tested_beside_a_crowded_range():
     assert fitted(rows, CURVES).table["events"].dropna().tolist() == [39]
 
 
-@pytest.mark.parametrize("last_events, censored, counted", [(5, 1, [20]), (5, 4, [20, 9]), (9, 1, [20, 9])])
+@pytest.mark.parametrize("last_events, censored, counted", [(5, 1, [20]), (5, 4, [20, 9]), (30, 1, [20, 9])])
 def test_a_few_censored_rows_stay_among_enough_events(last_events, censored, counted):
     days = [10] * 20 + [200] * 9 + [500] * last_events + [600] * censored
     found = fitted(dealt(days, [1] * (29 + last_events) + [0] * censored), CURVES)
@@ -194,3 +196,14 @@ def test_sites_are_compared_only_with_exact_counts():
         survdiff(rows["days"], rows["died"], rows["site"])[0])
     found = fitted(sites, given, Limits(shows_own=True))
     assert found.logrank is None and "no log-rank test between sites" in found.notes[-1]
+
+
+def test_the_end_of_the_follow_up_is_not_added_up_for_a_single_site():
+    random = np.random.default_rng(0)
+    life = random.exponential(700, 3000)
+    seen = np.where(np.arange(3000) % 3, random.uniform(301, 399, 3000), 400)
+    sites = dealt(np.minimum(life, seen), (life < seen) * 1)
+    analysis, asked = Analysis.of(CURVES | {"times": [*range(10, 301, 10), 1000]}), []
+    run([kinds.start(analysis, kinds.rows_of(sites[name], analysis), Limits(), None, seat)
+         for name, seat in seats(sites).items()], requests=asked)
+    assert not any("the end of the follow-up" in each.about for each in asked)
