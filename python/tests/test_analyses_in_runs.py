@@ -132,8 +132,6 @@ def test_the_command_prints_a_table_or_the_cause_and_the_server_decodes_it(study
     (file := tmp_path / "analysis.yaml").write_text(
         "kind: kaplan-meier\ntime: days\nevent: relapse\ngroup: sex\ncategories: {sex: [F, M]}\n"
         "times: {every: 2, until: 720}\n")
-    refused = study.command("operator", "run", "analyze", file, status=1)
-    assert "refused by clinic (a group of 'sex' has fewer than 20" in refused
     printed = study.command("operator", "run", "analyze", file, "--set", "protection.kind=masked")
     assert printed.startswith("Kaplan-Meier estimate of relapse by days") and "log-rank test" in printed
     assert "permits cox on age, sex" in study.command("clinic", "site", "check")

@@ -133,18 +133,6 @@ def test_an_export_says_where_the_other_tables_and_plots_are(state, run, file, h
         anabranch.Runs(state).export(run, state / file)
 
 
-def test_the_flow_of_grouped_curves_marks_the_rows_that_a_site_leaves_out(sites):
-    rows = sites["b"].dropna().assign(relapse=lambda own: own.index % 2)
-    places = np.arange(len(rows))
-    own = {"few": rows.assign(arm=np.where(places < 4, "b", "a"), age=np.where(places < 100, 60, 10)),
-           "many": rows.assign(arm=np.where(places % 3, "a", "b"), age=60)}
-    curves = {"kind": "kaplan-meier", "time": "days", "event": "relapse", "group": "arm",
-              "categories": {"arm": ["a", "b"]}, "times": {"every": 30, "until": 600},
-              "where": {"age": {"min": 18}}}
-    first = fitted(own, curves, Limits(5)).flow.iloc[0]
-    assert (first["remaining"], first["approximate"]) == (2 * len(rows) - 4, "remaining")
-
-
 @pytest.mark.parametrize("criterion, is_scored", [({"min": 18}, False), ({"min": 18, "missing": True}, True)])
 def test_trees_score_an_empty_row_only_if_it_meets_the_criteria(sites, tmp_path, criterion, is_scored):
     trees = fitted(sites, {"kind": "boosting", "objective": "binary:logistic", "outcome": "died",

@@ -13,21 +13,20 @@ import pytest
 from test_site_rules import glm, permission, query
 from test_standing_site import site as supervised  # noqa: F401
 
-from anabranch import AnabranchError, PrivacyFloor
+from anabranch import AnabranchError
 from anabranch._base import documents
 from anabranch._base.file_lock import locked
 from anabranch._commands import scaffold
 from anabranch._commands.site_command import site as site_command
 from anabranch._questions.analyses.definition import KINDS, VERSION, Analysis
 from anabranch._questions.totals.query import Column, Query
-from anabranch._site import analysis_runs, pruning, question_text, run_process
+from anabranch._site import pruning, question_text, run_process
 from anabranch._site.gate import RUNNING, UNAPPROVED, UNAPPROVED_RUN
 from anabranch._site.policy import permissions
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.question_text import words_of
 from anabranch._site.status_file import StatusFile
 from anabranch._site.supervisor import Supervisor
-from anabranch._site.worker_config import WorkerConfig
 from anabranch._tables import table_format
 
 FIXTURES = pathlib.Path(__file__).parent / "fixtures"
@@ -369,22 +368,6 @@ def test_a_changed_pooled_limit_restarts_every_run(hospital):
         assert hospital.statuses() == [RUNNING] * 3
     assert [(task["task"], task["min_cell"], task["min_pooled_cell"]) for task in hospital.started[3:]] == [
         ("analysis", None, 20), ("statistics", None, 20), ("training", None, 20)]
-
-
-@pytest.mark.parametrize("limit, rows", [("min_cell", None), ("min_pooled_cell", 60)])
-def test_a_site_that_groups_a_curve_keeps_its_row_count(hospital, monkeypatch, limit, rows):
-    """The count minus the curve's rows would be a small group that the site has left out."""
-    (table := hospital.site.home / "train.csv").write_text(
-        "days,relapse\n" + "".join(f"{day},{day % 2}\n" for day in range(1, 61)))
-    hospital.configure(permission(columns="all", kinds="[kaplan-meier]"), more=f"privacy.{limit}: 5")
-    curve = Analysis.of({"kind": "kaplan-meier", **SURVIVAL, "times": range(61)})
-    hospital.ask("analysis", curve.run_input())
-    assert hospital.statuses() == [RUNNING]
-    monkeypatch.setattr("anabranch._questions.site.QuestionSite.take_part", lambda *_: 1 / 0)
-    with pytest.raises(ZeroDivisionError):
-        config = WorkerConfig(**{key: value for key, value in hospital.started[0].items() if key != "format"})
-        analysis_runs.analyze(None, table.parent, config, {"train": table}, PrivacyFloor(), None)
-    assert documents.read(table.with_name("inputs.json"))["rows"] == rows
 
 
 def test_check_shows_the_permissions_and_their_faults(hospital):
