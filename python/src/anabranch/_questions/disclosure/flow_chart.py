@@ -64,9 +64,8 @@ def counted(preparation: Preparation, flow: Flow, used: int, limits: Limits) -> 
         _rare_values(preparation, flow.listed, limits)])
     (rows,), excluded = yield Request("the rows that are used, and that each criterion excludes",
                                       [counts([used]), counts([steps[part].sum() for part in parts])])
-    is_known = not flow.complete or parts[-1:] == [[len(criteria)]]
-    facts: Document = {"rows": int(rows), "notes": list(rare),
-                       "dropped": None if not is_known else int(excluded[-1]) if texts[-1] else 0}
+    dropped = 0 if not flow.complete else int(excluded[-1]) if parts[-1:] == [[len(criteria)]] else None
+    facts: Document = {"rows": int(rows), "notes": list(rare), "dropped": dropped}
     if flow.has_further:
         facts["notes"].append(
             f"{further_text(limits, 'rows')}, in each group that needed it, because the rows would otherwise "
