@@ -17,7 +17,10 @@ from anabranch._apps.folder import AppFolder
 
 pytestmark = pytest.mark.full
 metrics = pytest.importorskip("sklearn.metrics")
-SITES, OPENER, MASKED = tables(31), "notary", {"protection.kind": "masked"}
+OPENER, MASKED = "notary", {"protection.kind": "masked"}
+# A category needs three sites.
+SITES = {site: rows.assign(ward=(CATEGORIES["ward"] * len(rows))[:len(rows)])
+         for site, rows in tables(31).items()}
 OUTSIDE = tables(32)["regional"]
 COLUMNS = "[age, sex, ward, tiny, huge, died, days, relapse, twice]"
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age", "sex", "age:sex", "ward"],

@@ -323,7 +323,7 @@ def test_the_flow_of_an_evaluation_has_no_small_count():
 def test_a_result_stores_its_tests_of_terms_and_prints_no_p_value_as_0():
     sites = {name: rows.assign(twin=rows.cost + rows.visits) for name, rows in tables(2, SIZES).items()}
     result = fitted(sites, {"kind": "glm", "family": "gaussian", "outcome": "twin", "terms": ["cost", "ward"],
-                            "categories": {"ward": CATEGORIES["ward"]}})
+                            "categories": {"ward": CATEGORIES["ward"]}}, NO_LIMITS)
     assert pd.DataFrame(result._document["term_tests"]).set_index("term").equals(result.wald_test_terms())
     assert result.pvalues["cost"] == 0 and "<1e-300" in result.summary()
 

@@ -73,7 +73,7 @@ def test_the_manuals_masked_analysis_gives_the_bits_of_the_sums_in_memory():
 @pytest.mark.full
 def test_so_does_one_without_masks():
     sites, analysis = tables(0), {"kind": "glm", "family": "binomial", "outcome": "died", "errors": "robust",
-                                  "terms": ["age", "sex", "ward", "tiny"], "categories": CATEGORIES}
+                                  "terms": ["age", "sex", "tiny"], "categories": {"sex": CATEGORIES["sex"]}}
     assert anabranch.simulate_analysis(sites, analysis)._fit == fitted(sites, analysis)._fit
 
 

@@ -24,7 +24,7 @@ GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age"]}
 
 @pytest.fixture(scope="module")
 def sites():
-    return tables(3, {"a": 30, "b": 300, "c": 400})
+    return tables(3, {"a": 30, "b": 300, "c": 400, "d": 200})
 
 
 @pytest.mark.parametrize(("count", "rows", "least", "shift"), [

@@ -313,7 +313,7 @@ def test_the_review_shows_the_question_the_people_and_the_protection(hospital):
 
 def test_the_review_does_not_promise_only_a_sum_if_the_analysis_has_the_site(hospital):
     hospital.configure(permission(columns="all"), more="privacy.allow_site_totals: true")
-    for terms in ["age"], ["age", "@site"]:
+    for terms in ["age", "@site"], ["age", "@site", "age:@site"]:
         asked = Analysis.of({"kind": "glm", "family": "binomial", "outcome": "died", "terms": terms})
         hospital.ask("analysis", asked.run_input(), protection="masked")
     pooled, by_site = hospital.review().split("Run ")[1:]

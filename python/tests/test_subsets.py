@@ -44,7 +44,7 @@ def test_no_derived_column_sets_a_few_rows_apart(seed, limits):
             fitted(sites, GLM | {"outcome": "pressure", "terms": ["x", "exposure"], "derive": derive}, limits)
     with pytest.raises(RefusalError):  # the category is common, but not at one site
         fitted({name: rows.assign(icu=rows.icu * ((name != "a") | (rows.icu.cumsum() <= few)))
-                for name, rows in sites.items()}, GLM | {"terms": ["icu", "@site"]}, limits)
+                for name, rows in sites.items()}, GLM | {"terms": ["icu:@site"]}, limits)
 
 
 def with_pole(rows, beside):

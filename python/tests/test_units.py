@@ -137,8 +137,9 @@ def test_the_unit_is_named_if_it_makes_the_fit_fail():
     sites = {name: own.assign(died=int(name == "site-1")) for name, own in hospitals("fever", [1]).items()}
     given = LOGISTIC | {"terms": ["fever"]}
 
-    assert "error" in sums_of(sites, given | {"differs_by_site": ["fever"]})[0]
-    assert "'fever' seems" in sums_of(sites, given)[0]["error"]
+    consenting = Limits(shows_own=True)  # one site has all events
+    assert "error" in sums_of(sites, given | {"differs_by_site": ["fever"]}, consenting)[0]
+    assert "'fever' seems" in sums_of(sites, given, consenting)[0]["error"]
 
 
 SHAPES = {
