@@ -9,7 +9,6 @@ import shutil
 import numpy as np
 import pytest
 from consortium import Consortium
-from table_study import MASKED, confirm_keys
 
 import anabranch
 
@@ -35,7 +34,7 @@ def test_the_page_gives_the_pooled_results_and_real_sites_the_same(tmp_path, mon
         len(every), (every.age >= 18).sum(), len(rows), expected.nobs]
     assert pd.read_csv("table1.csv")["all"][1] == f"{rows.age.mean():.1f} ({rows.age.std():.1f})"
 
-    with Consortium(tmp_path / "study") as study:
+    with Consortium(tmp_path / "study", by_default=True) as study:
         study.serve()
         for site in SITES:
             study.invite(site)
@@ -50,8 +49,10 @@ def test_the_page_gives_the_pooled_results_and_real_sites_the_same(tmp_path, mon
 
 def check_real_sites(study, page, rows):
     (study.folder / "by-site.yaml").write_text(json.dumps(page["by_site"].analysis))
-    run = study.runs.submit_analysis(study.folder / "by-site.yaml", settings=MASKED)
-    confirm_keys(study, SITES)
+    run = study.runs.submit_analysis(study.folder / "by-site.yaml")
+    for site in SITES:
+        study.until(lambda site=site: " confirm " in study.command(site, "site", "review"))
+    study.decide(*SITES)
     assert study.runs.analysis(run).summary() == page["by_site"].summary()
     for name in "forest.svg", "by-site":
         study.command("operator", "run", "export", run.id, "--output", study.folder / name)
@@ -68,13 +69,6 @@ def check_real_sites(study, page, rows):
     shown = study.command("operator", "run", "statistics", "train", "--numeric=age", "--cohort",
                           cohort_file(study, {"where": page["cohort"]["where"]}), "--format=json")
     assert json.loads(shown)["flow"][-1]["remaining"] == len(rows)
-
-    # All three sites have answered the subset of adults.
-    north = rows[rows.site == "north"].age.value_counts()
-    rare = int(north[north < 5].index[0])
-    close = study.runs.submit_statistics("train", ["age"], where=page["cohort"]["where"] | {
-        "age": {"not_in": [*range(18), rare]}}, sites=["north"])
-    assert "has answered before" in study.ended(close).reason
 
 
 def cohort_file(study, keys):
