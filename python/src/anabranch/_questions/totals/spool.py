@@ -19,7 +19,7 @@ class Spool:
     """folder: for a file without a name, which the system deletes with the process"""
 
     def __init__(self, folder: pathlib.Path | None = None) -> None:
-        self._file = tempfile.SpooledTemporaryFile(IN_MEMORY_BYTES, dir=folder and str(folder))
+        self._file = tempfile.SpooledTemporaryFile(IN_MEMORY_BYTES, dir=str(folder) if folder else None)
         self._places = collections.defaultdict[Hashable, list[tuple[int, int, np.dtype]]](list)
 
     def __del__(self) -> None:
