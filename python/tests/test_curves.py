@@ -103,6 +103,13 @@ def test_comparisons_and_wider_intervals_make_up_for_a_small_third_site():
     assert ((first["high"] - first["low"]) > 1.05 * (exact["high"] - exact["low"])[first.index]).all()
 
 
+def test_a_large_group_has_no_interpolated_value_where_three_events_move_it_by_the_tolerance():
+    study = STUDIES["Long follow-up"]
+    table = study.fitted(sites := study.sites(0)).table.query("group == 'b' and interpolated")
+    days = pd.concat(sites.values()).query("arm == 'b'")["days"]
+    assert table["survival"].iloc[-1] / (days >= table["time"].iloc[-1]).sum() < 0.007
+
+
 def test_the_number_at_risk_is_often_known():
     table = (study := Study()).fitted(study.sites(0)).table
     assert table.groupby("group")["at_risk"].count().min() >= 20
