@@ -4,6 +4,7 @@
 totals-2, of sites with limits: an evaluation (run 1), and masked statistics in layout 2 (run 3).
 totals-4, statistics in layout 4 of sites with two units of creatinine: masked (run 1), plain and with
 `differs_by_site` (run 3), and with a criterion on that column (run 4).
+statistics-5, the input, the sums and the result of statistics in layout 5, with a criterion and a veto.
 """
 
 import json
@@ -14,7 +15,10 @@ import pytest
 
 import anabranch
 from anabranch._commands.run_command import run as run_command
+from anabranch._questions import statistics
 from anabranch._questions.totals.digits import CONTRIBUTORS
+from anabranch._questions.totals.prepared_query import read_query
+from anabranch._questions.totals.sum_log import SumLog
 from anabranch._researcher.results import _barely_masked, result_of
 
 FIXTURE = pathlib.Path(__file__).parent / "fixtures/totals-2"
@@ -26,9 +30,9 @@ def state(tmp_path):
 
 
 def test_they_decode_as_they_did(state):
-    evaluation, statistics = (result_of(run, run.task) for run in anabranch.Runs(state).list())
+    evaluation, summary = (result_of(run, run.task) for run in anabranch.Runs(state).list())
     stored = [json.loads((FIXTURE / f"run-store/{run}/result.json").read_text()) for run in (1, 3)]
-    assert statistics["columns"] == stored[1]["columns"]
+    assert summary["columns"] == stored[1]["columns"]
     assert dict(evaluation["row"][1:]) == pytest.approx(dict(stored[0]["row"][1:]), rel=1e-12)
     pytest.importorskip("pandas")
     with pytest.warns(anabranch.AnabranchWarning, match="in run 1, west sent no totals"):
@@ -67,3 +71,11 @@ def test_layout_4_decodes_as_it_did(fourth):
         assert (stored["columns"][0]["mean"] is None) == lacks_creatinine
     with pytest.raises(anabranch.AnabranchError, match="wrong rows: 'creatinine'"):
         result_of(runs.show(4), "statistics")
+
+
+def test_layout_5_decodes_as_it_did():
+    folder = FIXTURE.with_name("statistics-5")
+    asked, stored = (json.loads((folder / name).read_text()) for name in ("input.json", "result.json"))
+    log = SumLog(folder / "sums.bin")
+    found = statistics.replay(read_query(asked), (log[each] for each in log.entries), stored["sites"])
+    assert asked["layout"] == 5 and found | {"format": 1} == stored
