@@ -20,7 +20,7 @@ from torch.utils.data import DataLoader, TensorDataset
 
 import anabranch
 from anabranch._base.randomness import global_random, set_global_random
-from anabranch._questions.totals.evaluation import outcomes_of
+from anabranch._questions.evaluations.app_models import outcomes_of
 from anabranch._training.loop.ask import Ask
 from anabranch._training.loop.score import score
 from anabranch._training.model.model import model_of

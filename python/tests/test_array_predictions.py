@@ -8,7 +8,7 @@ from offline_join import OfflineFederation
 from offline_site import OfflineSite, needs
 
 from anabranch import AnabranchError
-from anabranch._questions.totals.evaluation import outcomes_of
+from anabranch._questions.evaluations.app_models import outcomes_of
 from anabranch._training.loop.score import score
 from anabranch._training.model.model import model_of
 

@@ -1,23 +1,20 @@
 # SPDX-License-Identifier: Apache-2.0
 """`derive` and `where`, compared with pandas and statsmodels on the pooled rows."""
 
-import pathlib
 
 import numpy as np
 import pytest
-from analysis_sites import CATEGORIES, added, fitted, pd, statistics_of, tables
+from analysis_sites import CATEGORIES, fitted, pd, statistics_of, tables
 
-from anabranch import AnabranchError, AnabranchWarning, PrivacyFloor
-from anabranch._questions.analyses import kinds, scoring
+from anabranch import AnabranchError, AnabranchWarning
+from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.given import read_analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.site import analysis_site
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.statistics import Statistics
-from anabranch._questions.totals import layout_sums
 from anabranch._questions.totals.prepared_query import query_of
-from anabranch._questions.totals.program import Request
 from anabranch._tables.table_format import declared
 
 formulas, sm = pytest.importorskip("statsmodels.formula.api"), pytest.importorskip("statsmodels.api")
@@ -283,41 +280,6 @@ def test_statistics_describe_the_subset():
     assert (stay["50%"], log_cost["mean"]) == (rows.stay.median(), pytest.approx(rows.log_cost.mean()))
     assert band["categories"] == rows.band.value_counts().to_dict()
     assert [each["remaining"] for each in result["flow"]][::2] == [sum(SIZES.values()), len(rows)]
-
-
-def evaluated(sites, floors):
-    """Returns the flow of an evaluation with its notes, and what each site has sent for it."""
-    given = Analysis.of({"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["sex"],
-                         "categories": CATEGORIES, "where": WHERE})
-    model, totals = FittedModel.of(given, {"params": [0.1, 0.2]}), []
-    scorers = [scoring.ModelScorer(name, pathlib.Path(), model, model.rows(rows),
-                                   floors.get(name, PrivacyFloor()), None, False, True)
-               for name, rows in sites.items()]
-    layout, sums = scoring.layout_of(model), []
-    for step in range(2):
-        own = [each.totals(totals) for each in scorers]
-        sums.append(added([Request("", layout_sums.encode(each._layout, step, values, place, len(own)))
-                           for place, (each, values) in enumerate(zip(scorers, own, strict=True))]))
-        totals = layout_sums.decode(layout, sums)
-    return *scoring.flow_report(model, totals[-1]), [each["flow"] for each in own]
-
-
-def test_an_evaluation_counts_the_excluded_rows_of_the_sites_that_send_totals():
-    sites = tables(9, {"silent": 400, "a": 900, "b": 1500})
-    flow, notes, sent = evaluated(sites, {"silent": PrivacyFloor(metrics=["heldOutAuc"])})
-    rows = pooled({name: sites[name] for name in "ab"})
-    adults = rows[(rows.age >= 48) & (rows.age < 95)]
-    selected = adults[adults.ward != "medical"]
-    assert [each["remaining"] for each in flow] == [len(rows), len(adults), len(selected),
-                                                    selected.sex.count()]
-    assert not notes and not any(sent[0])
-
-
-def test_the_flow_of_an_evaluation_has_no_small_count():
-    rows = pd.DataFrame({"age": 60, "sex": "F", "ward": ["burns", "medical"] * 150, "died": [0, 0, 1] * 100})
-    rows.loc[[0, 2], "age"], rows.loc[4, "sex"] = 20, None
-    flow, notes, sent = evaluated({"a": rows}, {})
-    assert sent[0][:3] == [0, 153, 0] and flow[-1]["remaining"] == 147 and "under another one" in notes[0]
 
 
 def test_a_result_stores_its_tests_of_terms_and_prints_no_p_value_as_0():

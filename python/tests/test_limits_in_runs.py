@@ -12,7 +12,6 @@ from consortium import Consortium, write_app
 from safetensors.numpy import save_file
 
 from anabranch._apps.folder import AppFolder
-from anabranch._questions.totals import outcomes
 from anabranch._questions.totals.query import Query
 from anabranch._questions.totals.statistics import layout_of
 from anabranch._researcher.stored_totals import totals_of
@@ -108,51 +107,6 @@ def totals_as_logged(run, layout, logs):
             own = [rounds[step][name] for rounds, _ in logs.values()]
             assert sums[name] == [sum(each) for each in zip(*own, strict=True)]
     return totals
-
-
-def evaluated(study, limits, protection="plain"):
-    run = study.runs.submit_evaluation(study.model, app=study.app, settings={"protection.kind": protection})
-    result, logs = finished(study, run)
-    first, _ = totals_as_logged(run, outcomes.LAYOUT, logs)
-    for site, (rounds, sent) in logs.items():
-        assert not sent_cells.below(limits[site], sent_cells.of_evaluation(rounds, first["scores"], sent[-1]))
-    return result, dict(result["row"])
-
-
-def auc_of(*sites):
-    pooled = pd.concat(map(frame_of, sites))
-    return metrics.roc_auc_score(pooled["died"], pooled["risk"])
-
-
-def test_a_model_that_outputs_a_column_reads_nothing_finer_than_min_rows(study):
-    configure(study, dict.fromkeys(ROWS, "min_rows: 20"))
-    result, row = evaluated(study, dict.fromkeys(ROWS, 20))
-    assert abs(row["pooled AUC"] - auc_of(*ROWS)) <= min(0.01, result["max_error"]["auc"])
-
-
-@pytest.mark.parametrize("protection", ["plain", "masked"])
-def test_the_default_limit_keeps_the_pooled_auc(study, protection):
-    configure(study, dict.fromkeys(ROWS, ""))
-    result, row = evaluated(study, dict.fromkeys(ROWS, 5), protection)
-    assert row["pooled AUC"] == pytest.approx(auc_of(*ROWS), abs=0.002)
-    assert row["west AUC"] == pytest.approx(auc_of("west"))
-    assert result["grouped"] == list(ROWS) and "east, north, south, west grouped" in result["notes"][0]
-
-
-def test_masks_among_too_few_histograms_are_not_taken_for_protection(study):
-    configure(study, {**dict.fromkeys(ROWS, "metrics: [heldOutAuc]"), "north": "",
-                      "east": "protection: masked"})
-    result, row = evaluated(study, dict.fromkeys(ROWS, 5), "masked")
-    assert (row["rows"], result["withheld"]) == (ROWS["north"], ["east", "south", "west"])
-    assert row["east AUC"] == pytest.approx(auc_of("east")) and "has not hidden" in result["notes"][-1]
-
-
-def test_a_site_that_permits_no_histogram_sends_its_own_score(study):
-    configure(study, {**dict.fromkeys(ROWS, "min_cell: 1"), "west": "metrics: [heldOutAuc]"})
-    result, row = evaluated(study, dict.fromkeys(ROWS, 1))
-    assert row["west AUC"] == pytest.approx(auc_of("west"))
-    assert row["pooled AUC"] == pytest.approx(auc_of("east", "north", "south"), abs=1e-4)
-    assert (row["rows"], result["grouped"], result["withheld"]) == (1800, [], ["west"])
 
 
 @pytest.mark.parametrize("protection", ["plain", "masked"])

@@ -7,17 +7,12 @@ import warnings
 import numpy as np
 import pytest
 from analysis_sites import fitted, tables
-from test_statistics import averaged
 from test_stored_analyses import state  # noqa: F401
 
 import anabranch
 from anabranch._base import documents
-from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.given import read_analysis
 from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.totals import flow
-from anabranch._questions.totals.outcomes import LAYOUT, Outcomes
-from anabranch._questions.totals.pooled_scores import effect_of_limits, pooled
 
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age"]}
 
@@ -25,26 +20,6 @@ GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age"]}
 @pytest.fixture(scope="module")
 def sites():
     return tables(3, {"a": 30, "b": 300, "c": 400, "d": 200})
-
-
-@pytest.mark.parametrize(("count", "rows", "least", "shift"), [
-    (4, 255, 5, -1), (2, 900, 11, 0), (9, 300, 5, -2), (3, 3000, 20, -3), (4, 255, 1, -1)])
-def test_calibration_states_the_error_of_grouping(count, rows, least, shift):
-    random = np.random.default_rng(rows + count)
-    scores = random.normal(shift, 1.5, (count, rows))
-    labels = random.logistic(size=scores.shape) < scores
-    own = [Outcomes(rows, 0, 0, *each, True, least) for each in zip(scores, labels, strict=True)]
-    totals = averaged(LAYOUT, [each.totals for each in own])
-    changes = {str(site): each.changes(totals[:1]) for site, each in enumerate(own)}
-    found = effect_of_limits(totals[1], changes)
-    exact = [each.mean() for each in np.array_split(labels.flat[np.argsort(scores, axis=None)], 10)]
-    errors = np.abs(np.array(pooled(totals)["calibration"])[:, 1] - exact)
-    worst, usual = found["max_error"].get("calibration"), found.get("usual_calibration_error")
-    if least == 1:
-        assert (worst, usual, found["notes"]) == (0, 0, [])
-    else:
-        assert worst and errors.max() <= worst and np.sort(errors)[-2] <= usual <= 4 * errors.max()
-        assert f"off by about {usual:.2g}, and by {worst:.2g} in the worst case" in found["notes"][0]
 
 
 @pytest.mark.parametrize("levels", [["Died", "Survived"], ["Survived", "Died"]])
@@ -65,22 +40,6 @@ def test_the_title_names_the_modeled_category(sites, given, levels):
 def test_the_summary_shows_the_offset(sites, family, outcome, shown):
     result = fitted(sites, GLM | {"family": family, "outcome": outcome, "offset": "exposure"})
     assert re.search(f"(?m)^offset +{shown}$", result.summary())
-
-
-@pytest.mark.parametrize("excluded", [
-    [[90, 4, 4], [4, 4, 70], [50, 4, 4]], [[0, 1, 0], [9, 0, 30]], [[9, 5, 0], [0, 0, 6]]])
-def test_a_flow_marks_and_bounds_the_counts_that_sites_have_moved(excluded):
-    preparation = Analysis.of(GLM | {"where": {name: {"min": 1} for name in "xyz"}}).preparation
-    totals = np.sum([flow.shared(each, [], 5) for each in excluded], axis=0).tolist()
-    rows, notes = flow.report(preparation, totals, 500, 20)
-    errors = np.array([row["excluded"] for row in rows[1:4]]) - np.sum(excluded, axis=0)
-    if not errors.any():
-        assert not notes and list(rows[0]) == ["criterion", "excluded", "remaining"]
-        return
-    assert [row.get("approximate") for row in rows] == [
-        "remaining", "excluded and remaining", "excluded and remaining", "excluded", None]
-    low, high = map(int, re.search(r"(\d+) too low or (\d+) too high", notes[0]).groups())
-    assert -low <= errors.min() and errors.max() <= high
 
 
 @pytest.mark.parametrize("run", [1, 2])

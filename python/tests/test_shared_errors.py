@@ -10,7 +10,7 @@ import pytest
 from anabranch import AnabranchError
 from anabranch._apps.archive import Archive
 from anabranch._apps.code import AppCode, imported
-from anabranch._questions.totals.evaluation import outcomes_of
+from anabranch._questions.evaluations.app_models import outcomes_of
 from anabranch._site.failure import describe
 from anabranch._training.data.inputs import to_numpy
 from anabranch._training.loop.score import number_from, score

@@ -1,8 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Under privacy.min_cell, no small count follows from a site's totals, and the errors are bounded."""
 
-import itertools
-import types
 
 import numpy as np
 import pytest
@@ -10,14 +8,10 @@ import sent_cells
 from test_statistics import averaged
 from tiers import size
 
-from anabranch import AnabranchError, AnabranchWarning, PrivacyFloor
-from anabranch._questions.totals import evaluation
-from anabranch._questions.totals.outcomes import LAYOUT, Outcomes
-from anabranch._questions.totals.pooled_scores import effect_of_limits, pooled
+from anabranch import AnabranchError
 from anabranch._questions.totals.query import Query
 from anabranch._questions.totals.statistics import SiteStatistics, layout_of
 from anabranch._questions.totals.summary import summarize
-from anabranch._training.loop.score import Score
 
 pd = pytest.importorskip("pandas")
 metrics = pytest.importorskip("sklearn.metrics")
@@ -141,101 +135,3 @@ def test_a_restarted_site_answers_as_it_would_have():
 def test_one_column_cannot_be_asked_for_twice_and_layout_1_changes_nothing_silently():
     with pytest.raises(AnabranchError, match="'größe' is named twice"):
         Query.of("rows", {"größe": (0, 9), "gro\u0308ße ": (1, 9)}, {})
-
-
-def evaluated(sites, limit, monkeypatch, tmp_path, floors=(), needs_masks=False):
-    """sites: the Outcomes of each, and its own score. floors: those of the first sites"""
-    evaluators = []
-    for (outcomes, score), floor in itertools.zip_longest(sites, floors, fillvalue=PrivacyFloor()):
-        monkeypatch.setattr(evaluation, "outcomes_of", lambda *_, own=outcomes: own)
-        training = types.SimpleNamespace(evaluate=lambda *_, own=score: own.metrics(), warn=print)
-        evaluators.append(evaluation.Evaluator("site", tmp_path, training, floor, limit, needs_masks))
-        evaluators[-1].evaluate({"assignment": {}}, {})
-    totals, sent = recorded(LAYOUT, [each.totals for each in evaluators])
-    reported = dict(zip(NAMES, (each.metrics(totals[:1]) for each in evaluators), strict=False))
-    for rounds, own in zip(sent, reported.values(), strict=True):
-        assert not sent_cells.below(limit, sent_cells.of_evaluation(rounds, totals[0]["scores"], own))
-    return pooled(totals) | effect_of_limits(totals[-1], reported), reported
-
-
-def binary(scores, positive):
-    accuracy = Score("accuracy", np.mean((scores > 0) == positive), scores, positive)
-    return Outcomes(len(scores), 0, 0, scores, positive, are_logits=True), accuracy
-
-
-@pytest.mark.parametrize("seed", range(size(20, full=500)))
-def test_no_small_count_follows_from_an_evaluation_and_the_stated_errors_hold(seed, monkeypatch, tmp_path):
-    random = np.random.default_rng(seed)
-    limit, sites = int(random.choice([2, 5, 20])), []
-    for rows in *random.choice([3, 12, 60, 400], 3), 500:
-        risks = random.normal(random.choice([0, -1, -3]) * (rows < 500), random.choice([1, 8]), rows)
-        output = random.choice([np.asarray, np.round, lambda z: np.maximum(z - 2, 0), lambda z: z * 1e300])
-        sites.append(binary(output(risks), random.logistic(size=rows) < risks))
-    result, reported = evaluated(sites, limit, monkeypatch, tmp_path)
-    kept = [own for (own, _), sent in zip(sites, reported.values(), strict=True)
-            if "withheldTotals" not in sent]
-    # The outermost bins are open, so scores beyond them are ties.
-    scores = np.clip(np.concatenate([each.scores for each in kept]), -2.0**32, 2.0**32)
-    truth = np.concatenate([each.positive for each in kept])
-    expected = {"auc": metrics.roc_auc_score(truth, scores), "accuracy": np.mean((scores > 0) == truth),
-                "sensitivity": np.mean(scores[truth] > 0), "specificity": np.mean(scores[~truth] <= 0)}
-    for name, value in expected.items():
-        ties = 1e-4 if name == "auc" else 1e-12  # of different scores in one bin
-        assert abs(result[name] - value) <= result["max_error"][name] + ties, name
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("output", [np.asarray, lambda z: 1 / (1 + np.exp(-z))], ids=["logit", "probability"])
-@pytest.mark.parametrize(("shift", "spread"), [(0, 1.5), (0, 4), (-2, 0.7), (-2.5, 1.5), (2, 1.5)])
-def test_four_sites_with_2000_rows_keep_the_auc_within_two_thousandths(shift, spread, output):
-    for seed in range(size(3, full=50)):
-        random = np.random.default_rng(seed)
-        risks = [random.normal(shift + own, spread, rows)
-                 for own, rows in ((-0.5, 900), (0, 600), (0.3, 300), (0.8, 200))]
-        labels = [random.logistic(size=len(each)) < each for each in risks]
-        sites = [Outcomes(len(z), 0, 0, output(z), y, least=5) for z, y in zip(risks, labels, strict=True)]
-        expected = metrics.roc_auc_score(np.concatenate(labels), np.concatenate(risks))
-        found = pooled(averaged(LAYOUT, [each.totals for each in sites]))["auc"]
-        assert found == pytest.approx(expected, abs=2e-3)
-
-
-@pytest.mark.parametrize(("limit", "output"), [(1, np.asarray), (5, np.sign)])
-def test_an_evaluation_without_small_cells_is_unchanged(limit, output, monkeypatch, tmp_path):
-    risks = np.random.default_rng(0).normal(0, 1, 400)
-    scores, positive = output(risks), np.random.default_rng(1).logistic(size=400) < risks
-    result, _ = evaluated([binary(scores, positive)], limit, monkeypatch, tmp_path)
-    assert result["auc"] == pytest.approx(metrics.roc_auc_score(positive, scores), abs=1e-4)
-    assert not result["notes"] and not any(result["max_error"].values())
-
-
-def test_a_few_errors_among_several_classes_are_not_counted_exactly(monkeypatch, tmp_path):
-    sites = [(Outcomes(rows, correct, rows), Score("accuracy", correct / rows, None, np.zeros(rows)))
-             for rows, correct in ((100, 98), (50, 50), (8, 7), (42, 30))]
-    result, reported = evaluated(sites, 5, monkeypatch, tmp_path)
-    assert [each.get("heldOutAccuracy") for each in reported.values()] == [0.95, 1, None, 30 / 42]
-    assert (result["accuracy"], result["grouped"], result["withheld"]) == (175 / 192, ["a"], ["c"])
-    assert result["max_error"]["accuracy"] == 4 / 192
-
-
-def test_a_site_without_a_histogram_sends_its_score_unless_it_has_too_few_rows(monkeypatch, tmp_path):
-    sites = [binary(np.linspace(-1, 1, rows), np.arange(rows) % 2 == 0) for rows in (40, 28)]
-    floor = PrivacyFloor(min_rows=30, metrics=["heldOutAccuracy"])
-    result, reported = evaluated(sites, 5, monkeypatch, tmp_path, [floor, floor])
-    assert [each.get("heldOutAccuracy") for each in reported.values()] == [0.5, None]
-    assert (result["rows"], result["auc"], result["withheld"]) == (0, None, ["a", "b"])
-
-
-@pytest.mark.parametrize(("needs_masks", "abstaining", "rows"),
-                         [(True, 1, 120), (True, 2, 0), (False, 2, 80)])
-def test_a_site_that_requires_masks_sends_no_labels_among_fewer_than_three(
-        needs_masks, abstaining, rows, monkeypatch, tmp_path):
-    sites = [binary(np.linspace(-1, 1, 40), np.arange(40) % 2 == 0)] * 4
-    floors = [PrivacyFloor(metrics=["heldOutAccuracy"])] * abstaining
-    result, reported = evaluated(sites, 5, monkeypatch, tmp_path, floors, needs_masks)
-    assert result["rows"] == rows and [each["heldOutAccuracy"] for each in reported.values()] == [0.5] * 4
-
-
-def test_small_counts_from_an_apps_function_are_withheld():
-    returned = {"tp": np.int64(2), "fp": 0, "fn": 5, "recall": 1.0, "curve": np.ones(3)}
-    with pytest.warns(AnabranchWarning, match="does not send tp, because"):
-        assert list(evaluation.without_small_counts(lambda: returned, 5)()) == ["fp", "fn", "recall", "curve"]

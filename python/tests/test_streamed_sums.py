@@ -12,9 +12,7 @@ from test_pair_masks import SUMS, plan_for, sites_of  # noqa: F401
 from anabranch import AnabranchError
 from anabranch._protocol.privacy import exact_sums, masks
 from anabranch._questions.totals import sums_handler
-from anabranch._questions.totals.exchange import can_stream
 from anabranch._questions.totals.last_answer import FILE, HEADER, LastAnswer
-from anabranch._questions.totals.outcomes import LAYOUT
 
 FIXTURE = pathlib.Path(__file__).parent / "fixtures/last-answer-1"
 FIRST, SECOND = bytes([1]) * 32, bytes([2]) * 32
@@ -92,10 +90,3 @@ def test_a_site_forgets_the_topic_if_a_round_begins_again(monkeypatch):
         with pytest.raises(sums_handler.MayBeOutdated):
             client._stream({"plan": plan, "blocks": [{"digest": start}]}, STREAMED)
     assert closed == [3]
-
-
-@pytest.mark.parametrize(("layout", "settings", "streams"), [
-    (None, {}, True), (LAYOUT, {}, False), (LAYOUT, {"protection.kind": "masked"}, True),
-    (LAYOUT, {"protection.kind": "masked", "round.quorum": 3}, False)])
-def test_only_a_run_with_a_fixed_cohort_streams(layout, settings, streams):
-    assert can_stream(layout, settings) == streams

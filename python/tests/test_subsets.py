@@ -12,8 +12,8 @@ from anabranch._base.shareable import RefusalError
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.prediction import FittedModel
-from anabranch._questions.analyses.scoring import ModelScorer
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._questions.evaluations.fitted_models import site_of
 from anabranch._questions.statistics import Statistics
 from anabranch._questions.totals.prepared_query import query_of
 from anabranch._site.policy.site_config import SiteConfig
@@ -65,8 +65,7 @@ def test_no_kind_of_run_shows_the_row_beside_a_pole(tmp_path, rows, run):
             analysis = Analysis.of({"kind": "table1", "columns": "x", "derive": derive})
             return kinds.start(analysis, kinds.rows_of(table, analysis), limits)
         model = FittedModel.of(Analysis.of(GLM | {"terms": ["x"], "derive": derive}), {"params": [0., 1]})
-        return ModelScorer("a", tmp_path, model, model.rows(table), PrivacyFloor(), limits.pooled, False,
-                           False)
+        return site_of(model, model.rows(table), PrivacyFloor(), limits)
 
     start(*with_pole(rows, False), Limits())
     start(*with_pole(rows, True), NO_LIMITS)

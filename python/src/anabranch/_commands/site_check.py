@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from anabranch._base.printable import printable
 from anabranch._commands.output import print_table
 from anabranch._commands.site_rules_text import rules_of
-from anabranch._questions.totals.evaluation import PERMISSION
+from anabranch._questions.evaluations.outcomes import PERMISSION
 from anabranch._site.policy.permissions import KINDS, Permission
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.policy.site_rules import conflicts

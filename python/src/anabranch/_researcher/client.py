@@ -305,8 +305,9 @@ class Runs:
         """Waits for evaluation runs, and returns a pandas DataFrame of models by sites.
 
         Its `attrs` have the points of the "roc" and "calibration" curves, in a list with one for each row.
-        "grouped", "withheld" and "max_error" describe the effect of the sites' limits in the same way, and
-        "flow" has the rows that the criteria of a fitted model exclude, or None.
+        In the same way, "withheld" names the sites that sent no totals, "max_error" bounds the error of the
+        AUC and of the average precision, and "flow" has the rows that the criteria of a fitted model exclude,
+        or None. "grouped" is None unless a release up to 0.5 has grouped the rows of some sites.
 
         Args:
             runs: One or more runs, or their ids.
@@ -441,7 +442,8 @@ class Runs:
                 raise AnabranchError(f"run {found.id} has no site {', '.join(unknown)}")
             sites = [name for name in documents.read(found.folder / "run.json")["sites"]
                      if name not in absent and found.sites[name]["state"] != "left out"]
-            again = ask_again(found, self._submission(sites, found.name, found.tags))
+            again = ask_again(found, self._submission(sites, found.name, found.tags),
+                              lambda label: self._model(label)[1])
             manager.send(f"{found.id}/stop")
             return self.show(again)
         manager.send(f"{found.id}/resume", savepoint=savepoint, without=absent)

@@ -4,7 +4,8 @@
 from __future__ import annotations
 
 import dataclasses
-from collections.abc import Mapping
+import re
+from collections.abc import Callable, Mapping
 
 from anabranch._apps.archive import is_app
 from anabranch._base import documents
@@ -15,15 +16,21 @@ from anabranch._questions.totals.exchange import ALLOWED, NEEDS_ALL
 from anabranch._questions.totals.prepared_query import read_query
 from anabranch._questions.totals.query import LAYOUT
 from anabranch._researcher.run import Run
-from anabranch._researcher.submission import App, Submission
+from anabranch._researcher.submission import App, Submission, Weights
+from anabranch.errors import AnabranchError
 
 
-def ask_again(run: Run, submission: Submission) -> int:
-    """Returns the id of a new run with the same question and settings."""
-    asked: Document = documents.read(run._file("input.json"))
+def ask_again(run: Run, submission: Submission, weights_of: Callable[[str], Weights]) -> int:
+    """Returns the id of a new run with the same question and settings. weights_of: takes RUN:VERSION"""
     # The server has set the counts of sites, and sets them anew.
     settings: Mapping[str, str] = {key: value for key, value in run.settings.items()
                                    if key in ALLOWED and key not in NEEDS_ALL}
+    if run.task == "evaluation" and is_app(run.code):
+        if not re.fullmatch(r"\d+:\w+", label := str(run.start_from)):
+            raise AnabranchError(f"run {run.id} evaluates the file {label}, which it has not stored: stop "
+                                 "the run, and submit that file again with 'anabranch run evaluate'")
+        return submission.evaluation(App.of_run(run), weights_of(label), settings)
+    asked: Document = documents.read(run._file("input.json"))
     if run.task == "statistics":
         return submission.statistics(dataclasses.replace(read_query(asked), layout=LAYOUT), settings)
     if run.task == "analysis":

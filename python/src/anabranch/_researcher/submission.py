@@ -27,12 +27,9 @@ from anabranch._questions.analyses import own_analysis
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.totals import outcomes
 from anabranch._questions.totals.digits import MAX_SITES
 from anabranch._questions.totals.exchange import (
-    can_stream,
     publish_totals,
-    settings_for,
     settings_of_question,
 )
 from anabranch._questions.totals.query import Query
@@ -145,9 +142,8 @@ class Submission:
 
     def evaluation_of_fit(self, model: FittedModel, label: str, dataset: str, settings: Mapping[str, object]
                           ) -> int:
-        own = settings_for(outcomes.LAYOUT, settings)
-        given = {**model.fields(), "dataset": dataset, "version": VERSION,
-                 "flow": bool(model.analysis.preparation.criteria)}
+        own = settings_of_question(settings)
+        given = {**model.fields(), "dataset": dataset, "version": VERSION}
         if len(documents.encode(given)) > MAX_INPUT_BYTES:
             raise AnabranchError(f"the trees of run {label} take more than {MAX_INPUT_BYTES >> 10} KiB, "
                                  "the most that a run sends to sites: train fewer or shallower ones")
@@ -156,18 +152,14 @@ class Submission:
         if model.analysis.has_site and (new := sorted({*members.sites} - {*known})):
             raise AnabranchError(f"the model of run {label} has {SITE}, and no effect for {', '.join(new)}: "
                                  "choose other sites, or fit it without that term")
-        streams = members.can_stream and can_stream(outcomes.LAYOUT, settings)
-        own = settings_for(outcomes.LAYOUT, settings, streams)
         with self._created("evaluation", model.analysis.kind, own, given, origin=label) as (run, where):
-            publish_totals(None, where, streams=streams)
+            publish_totals(None, where, streams=members.can_stream)
         return run.id
 
     def evaluation(self, app: App, weights: Weights, settings: Mapping[str, object]) -> int:
         own = {key: value for key, value in app.settings.items() if key.startswith(EXTRA) or key == "seed"}
-        own |= settings_for(outcomes.LAYOUT, settings)
+        own |= settings_of_question(settings)
         members = self._members("evaluation", own)
-        streams = members.can_stream and can_stream(outcomes.LAYOUT, settings)
-        own |= settings_for(outcomes.LAYOUT, settings, streams)
         created = self._created("evaluation", app.name, own, app.statistics, app, weights.label)
         with created as (run, where), _code(app, run) as code:
             model, options = code.make_model(), code.publish_options()
@@ -175,7 +167,7 @@ class Submission:
                 raise AnabranchError("this app keeps tensors at each site (local), so its shared weights "
                                      "alone are no model. Set evaluation.every in the training run instead")
             load_weights(model, weights.file, weights.label, (), whole=True)
-            publish_totals(None, where, model, options.get("base", "kafka"), streams)
+            publish_totals(None, where, model, options.get("base", "kafka"), members.can_stream)
         return run.id
 
     @contextlib.contextmanager

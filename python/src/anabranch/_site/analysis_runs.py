@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import pathlib
 import sys
 import time
@@ -19,10 +20,10 @@ from anabranch._questions.analyses.own_analysis import Analyze
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
-from anabranch._questions.analyses.scoring import ModelScorer
 from anabranch._questions.analyses.site import analysis_site
 from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.evaluations import fitted_models
 from anabranch._questions.site import QuestionSite
 from anabranch._questions.statistics import Statistics
 from anabranch._questions.totals.console import TotalsConsole
@@ -105,9 +106,8 @@ def evaluate(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
              paths: Mapping[str, pathlib.Path], floor: PrivacyFloor) -> None:
     read_at, given = time.time(), config.input or {}
     dataset, model = given["dataset"], FittedModel.read(given)
-    site = str(invitation.client)
-    scorer = ModelScorer(site, folder / "state", model, model.rows(paths[dataset], config.max_memory, site),
-                         floor, config.min_cell, config.needs_masks,
-                         bool(model.analysis.preparation.criteria))
+    rows = dataclasses.replace(model.rows(paths[dataset], config.max_memory, str(invitation.client)),
+                               memory=memory_of(config, paths[dataset], dataset))
+    site = fitted_models.site_of(model, rows, floor, limits_of(config, floor), site_sets.clearance_in(folder))
     provenance.note_inputs(folder, [dataset], read_at)
-    scorer.take_part(invitation, TotalsConsole())
+    site.take_part(invitation, folder / "state", floor, TotalsConsole())

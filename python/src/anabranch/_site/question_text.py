@@ -16,7 +16,6 @@ from anabranch._base.documents import Document
 from anabranch._questions.analyses import question_keys
 from anabranch._questions.analyses.definition import EVALUATION, TABLE_ONE, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
-from anabranch._questions.analyses.scoring import counts_flow
 from anabranch._questions.analyses.unit_check import PROFILES
 from anabranch._questions.totals.prepared_query import preparation_of, read_query
 from anabranch._questions.totals.query import Query
@@ -65,7 +64,7 @@ def words_of(task: str, given: Document | None) -> list[str]:
     fit = {key: len(value) if key == "trees" else list(value) if key == PROFILES else value
            for key, value in model.fit.items()}
     return ["scores the predictions of a fitted model against the outcome",
-            *["counts the rows that each criterion excludes"] * counts_flow(given),
+            *["counts the rows that each criterion excludes"] * bool(model.analysis.preparation.criteria),
             *_lines({"dataset": (given or {}).get("dataset")}), "the model:",
             *(f"  {line}" for line in (*_analysis(model.analysis), *_lines(fit)))]
 

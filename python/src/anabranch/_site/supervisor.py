@@ -281,7 +281,6 @@ class Supervisor:
             seed=offer.seed, data=paths,
             floor={**config.privacy, **keys}, journal=str(self._folder.journal),
             min_cell=config.min_cell, min_pooled_cell=config.min_pooled_cell,
-            needs_masks=offer.protection == "masked" and config.protection != "plain",
             shows_own=disclosure.shows_own, tables=_formats(config, data.values()),
             shows_tree_cells=bool(config.trees["allow_small_tree_cells"]),
             subsets=str(self._folder.path / answered_rows.FILE),

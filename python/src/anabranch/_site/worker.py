@@ -32,7 +32,7 @@ from anabranch._protocol.privacy._shared_floor import SharedFloor
 from anabranch._protocol.transport import token_source
 from anabranch._protocol.wire.records import Fields
 from anabranch._protocol.wire.signing_key import read_signing_key
-from anabranch._questions.totals.evaluation import evaluate
+from anabranch._questions.evaluations.app_models import evaluate
 from anabranch._site import (
     analysis_runs,
     copies,
@@ -40,6 +40,7 @@ from anabranch._site import (
     failure,
     provenance,
     restores,
+    site_sets,
     watchdog,
     working_folder,
 )
@@ -142,7 +143,8 @@ def _take_part(folder: pathlib.Path, config: WorkerConfig, saves: bool) -> str:
     if saves:
         provenance.note_inputs(folder, code.datasets, read_at)
     if config.task == "evaluation":
-        evaluate(invitation, code.make_model, state, floor, config.min_cell, config.needs_masks, **options)
+        evaluate(invitation, code.make_model, state, floor, analysis_runs.limits_of(config, floor),
+                 site_sets.clearance_in(folder), **options)
         return "the evaluation is complete"
     result = join(invitation, code.make_model, code.fit, state=state, floor=floor, alone=False, **options)
     if not result.finished:

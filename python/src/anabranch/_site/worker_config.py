@@ -41,7 +41,6 @@ class WorkerConfig:
     tables: Mapping[str, Document] = dataclasses.field(default_factory=dict)
     floor: Mapping[str, Any] = dataclasses.field(default_factory=dict)
     journal: str = ""
-    needs_masks: bool = False
     min_cell: int | None = None
     min_pooled_cell: int | None = None
     shows_own: bool = False

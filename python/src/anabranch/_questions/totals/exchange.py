@@ -49,15 +49,6 @@ def settings_of_question(given: Mapping[str, object]) -> dict[str, str]:
     return settings_for(None, given)
 
 
-def can_stream(layout: Layout | None, settings: Mapping[str, object]) -> bool:
-    """Whether every sum of a run without unmasking servers has the same sites.
-
-    layout: None for an analysis. Other runs can continue without a site, unless they have masks
-    """
-    return not settings.keys() & NEEDS_ALL and (
-        layout is None or settings.get("protection.kind") == "masked" and layout_sums.fits(layout))
-
-
 def settings_for(layout: Layout | None, given: Mapping[str, object], streams: bool = False) -> dict[str, str]:
     """layout: None if only the sites know when the run ends. streams: whether its sums share one round"""
     for key in given:

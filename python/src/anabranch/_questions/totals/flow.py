@@ -5,10 +5,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-import numpy as np
-
 from anabranch._base.documents import Document
-from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL, is_small
+from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._tables.preparation import Preparation
 
 COMPLETE = "no value is missing"
@@ -19,28 +17,13 @@ def length(preparation: Preparation) -> int:
     return len(preparation.criteria) + 1 + sum(len(each.values) for each in preparation.criteria)
 
 
-def shared(excluded: Sequence[int], listed: Sequence[float], least: int, is_exact: bool = False) -> list[int]:
-    """Returns the site's counts, whether it has moved any, and which listed values it has in enough rows.
-
-    Unless `is_exact`, a small count joins the largest. If that is still small, it is raised to `least`.
-    """
-    counts = np.array(excluded, np.int64)
-    moved = is_small(counts, 1 if is_exact else least)
-    moved[largest := int(counts.argmax())] = False
-    counts[largest] += counts[moved].sum()
-    counts[moved] = 0
-    if not is_exact and is_small(counts[largest], least):  # only for rows that an analysis has used before
-        counts[largest], moved[largest] = least, True
-    return [*counts.tolist(), int(moved.any()), *(int(rows >= least) for rows in listed)]
-
-
 def report(preparation: Preparation, totals: Sequence[int], used: int, incomplete: int | None, *,
            is_shared: bool = False, is_raised: bool = False, lacks_rows: bool = False,
            complete: str = COMPLETE) -> tuple[list[Document], list[str]]:
     """Returns the rows of the table, and the notes.
 
-    totals: of `shared`
-    is_shared: whether the incomplete rows were among the counts that `shared` has taken
+    totals: the excluded rows, the sites that have moved any, and the sites that have each listed value
+    is_shared: whether the incomplete rows were among the counts that a site could move
     is_raised: whether a site has rounded up its incomplete rows
     lacks_rows: whether a site has left a small group out of `used`
     complete: the criterion that the incomplete rows do not meet

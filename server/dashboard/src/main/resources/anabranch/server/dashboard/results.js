@@ -114,7 +114,7 @@ function addStatistics(section, run) {
   addSections(section, run, results.get(run.id));
 }
 
-/** It is part of the title, so that a downloaded plot keeps it. A result of an earlier release has no figures. */
+/** It is part of the title, so that a downloaded plot keeps it. Only releases up to 0.5 have grouped rows, at first without figures. */
 function calibrationCaveat(all) {
   const grouped = all.filter(result => result.grouped?.length), largest = errorOf => d3.format(".2~g")(d3.max(grouped, errorOf));
   if (!grouped.length) return "";
@@ -134,15 +134,17 @@ function addEvaluations(section, evaluations) {
   const plots = section.append("div").attr("class", "plots");
   for (const [key, title, xLabel, yLabel] of [
     ["roc", "Pooled ROC curve", "false positive rate", "true positive rate"],
-    ["calibration", `Pooled calibration by decile${calibrationCaveat(all)}`, "mean predicted probability", "observed frequency"],
+    ["calibration", `Pooled calibration by risk group${calibrationCaveat(all)}`, "mean predicted probability", "observed frequency"],
   ]) {
     const lines = all.map(result => result[key]);
     if (!lines.flat().length) continue;
     addFigure(plots, title, `${file}-${key}`, (svg, width) => {
-      const x = d3.scaleLinear().domain([0, d3.max(lines.flat(2))]).nice(), y = x.copy(), top = x.domain()[1];
+      const x = d3.scaleLinear().domain([0, d3.max(lines.flat(2)) || 1]).nice(), y = x.copy(), top = x.domain()[1];
       const plot = addAxes(svg, width, { x, y, xLabel, yLabel }), line = d3.line(point => x(point[0]), point => y(point[1]));
       addRule(plot, x(0), y(0), x(top), y(top), RULE);
-      lines.forEach((points, index) => styleLine(plot.append("path").attr("class", key).attr("d", line(points)), index));
+      // Round ends show a curve that has a single point.
+      lines.forEach((points, index) => styleLine(plot.append("path").attr("class", key).attr("d", line(points)), index)
+        .attr("stroke-linecap", points.length === 1 ? "round" : null));
       return addLegend(svg, width, PLOT.height, rows.map((row, index) => `${names[index]}: model ${row.model}`));
     });
   }

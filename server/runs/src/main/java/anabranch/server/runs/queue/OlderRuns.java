@@ -25,6 +25,7 @@ import java.util.function.Consumer;
 public final class OlderRuns {
   private static final int LAST_OLDER_LAYOUT = 4;
   private static final int LAST_OLDER_VERSION = 5;
+  private static final String LAST_ROUND = "anabranch.last-round";
 
   private OlderRuns() {}
 
@@ -59,15 +60,7 @@ public final class OlderRuns {
 
   private static void suspendIfOlderQuestion(Run run, RunStorage store) throws IOException {
     boolean isOver = run.status().outcome() != null && run.status().resumableUntil() == null;
-    if (isOver || !run.definition().asksInInput()) {
-      return;
-    }
-    JsonNode input = Documents.decode(run.input(), Files.readAllBytes(run.input()), JsonNode.class);
-    boolean isOlder =
-        run.definition().task().equals(RunDefinition.STATISTICS)
-            ? input.path("layout").asInt() <= LAST_OLDER_LAYOUT
-            : input.path("version").asInt() <= LAST_OLDER_VERSION;
-    if (isOlder) {
+    if (!isOver && isOlderQuestion(run)) {
       Reason reason =
           new Reason(
               Reason.Code.OLDER_QUESTION,
@@ -75,6 +68,21 @@ public final class OlderRuns {
               "'anabranch run resume %d' asks it again as a new run".formatted(run.id()));
       store.saveStatus(run.after(new RunEvent.Superseded(reason), Instant.now()));
     }
+  }
+
+  private static boolean isOlderQuestion(Run run) throws IOException {
+    RunDefinition definition = run.definition();
+    if (definition.task().equals(RunDefinition.EVALUATION)) {
+      // That of an app has no version in its input. The older ones had a fixed number of rounds.
+      return !LAST_ROUND.equals(definition.settings().get("stop.metric"));
+    }
+    if (!definition.asksInInput()) {
+      return false;
+    }
+    JsonNode input = Documents.decode(run.input(), Files.readAllBytes(run.input()), JsonNode.class);
+    return definition.task().equals(RunDefinition.STATISTICS)
+        ? input.path("layout").asInt() <= LAST_OLDER_LAYOUT
+        : input.path("version").asInt() <= LAST_OLDER_VERSION;
   }
 
   /** Up to release 0.5, an analysis finished even if its result was an error. */

@@ -102,4 +102,25 @@ class OlderRunsTest {
     assertThat(store.get(1).status().reason().code() == Reason.Code.OLDER_QUESTION)
         .isEqualTo(isOlder);
   }
+
+  @ParameterizedTest
+  @CsvSource({"round.limit, 2, true", "stop.metric, anabranch.last-round, false"})
+  void anOpenEvaluationWithoutAnInputIsToldByItsSettings(String key, String value, boolean isOlder)
+      throws IOException {
+    RunStore store = new RunStore(folder);
+    Run run =
+        TestRuns.store(
+            store,
+            1,
+            List.of("a", "b"),
+            Map.of("task", "evaluation", "settings", Map.of(key, value)));
+    store.saveStatus(run.after(new RunEvent.Enqueued(), Instant.now()));
+    List<String> warnings = new ArrayList<>();
+
+    OlderRuns.upgrade(store, warnings::add);
+
+    assertThat(warnings).isEmpty();
+    assertThat(store.get(1).status().reason().code() == Reason.Code.OLDER_QUESTION)
+        .isEqualTo(isOlder);
+  }
 }

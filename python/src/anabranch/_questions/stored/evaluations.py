@@ -1,26 +1,97 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Pooled scores and curves from the sites' summed histograms."""
+"""Decodes the evaluations of releases 0.3 to 0.5, in which each site grouped and withheld its own rows.
+
+Their first round counts scores in logarithmic bins. The second divides each bin by its share of them, and
+counts by label.
+"""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
+import statistics
+from collections.abc import Mapping, Sequence
 
 import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.totals.digits import Totals
-from anabranch._questions.totals.outcomes import GROUPED, MISCOUNTED, RARE_LABEL, WITHHELD, fine_edges
+from anabranch._questions.analyses.prediction import FittedModel
+from anabranch._questions.evaluations.calibration import NORMAL_975
+from anabranch._questions.evaluations.report import mean_label
+from anabranch._questions.evaluations.site_scores import LABELS
+from anabranch._questions.totals import flow
+from anabranch._questions.totals.digits import Field, Layout, Totals
 
 ROC_POINTS = 200
 DECILES = 10
 TOLERATED_TIES = 0.01  # the worst-case error of an AUC that is shown
 LIMIT = "privacy.min_cell, which defaults to min_rows and at least 5"
-NORMAL_975 = 1.959963984540054  # the quantile of a two-sided 95% interval
+
+# Binary fractions, so that every platform computes the same edges. 0, 0.5 and 1 are among them.
+_STEPS = np.array([math.ldexp(quarter, power - 2) for power in range(-150, 32) for quarter in range(4, 8)])
+COARSE = np.unique(np.concatenate([-_STEPS, [0], _STEPS, 1 - _STEPS[_STEPS < 0.5]]))
+DIVISIONS = 4_000
+FINE_BINS = len(COARSE) + 1 + DIVISIONS
+LAYOUT = Layout([
+    {"scores": Field(len(COARSE) + 1)},
+    {"negative": Field(FINE_BINS), "positive": Field(FINE_BINS), "rows": Field(1), "logits": Field(1),
+     "correct": Field(1), "labelled": Field(1)}])
+
+# Metrics by which a site says what its limits have changed. The first three exceed the affected rows.
+GROUPED = "groupedRows"  # on the wrong side of any one threshold
+MISCOUNTED = "miscountedRows"  # of each label, or of all, whose prediction is counted wrongly
+RARE_LABEL = "withheldRows"  # of the label that is left out
+WITHHELD = "withheldTotals"  # 1 if the site has sent zeros
+LIMIT_METRICS = GROUPED, MISCOUNTED, RARE_LABEL, WITHHELD
 
 
-def pooled(rounds: list[Totals]) -> Document:
+def layout_of(with_flow: FittedModel | None) -> Layout:
+    """with_flow: the model, if the run has counted the rows that its criteria exclude"""
+    if not with_flow:
+        return LAYOUT
+    length = flow.length(with_flow.analysis.preparation) + 1  # and the incomplete rows
+    return Layout([LAYOUT.fields[0], {**LAYOUT.fields[1], "flow": Field(length)}])
+
+
+def result_of(totals: list[Totals], sites: Mapping[str, Mapping[str, float]], model: object,
+              with_flow: FittedModel | None, first: Sequence[str]) -> Document:
+    """sites: the metrics of each. model: its label. first: the metrics that begin the row"""
+    pooled = _pooled(totals) | _effect_of_limits(totals[-1], sites)
+    pooled = _with_effect_of_ties(pooled, totals)
+    reported = {name for metrics in sites.values() for name in metrics}
+    reported -= {"heldOutSamples", *LIMIT_METRICS}
+    row: list[list[object]] = [["model", model]]
+    for metric in sorted(reported, key=lambda name: (name not in first, name)):
+        if not metric.startswith("anabranch."):
+            row += [[f"{site} {LABELS.get(metric, metric)}", sites[site].get(metric)]
+                    for site in sorted(sites)]
+            values = [metrics[metric] for metrics in sites.values() if metric in metrics]
+            row.append([mean_label(metric), statistics.fmean(values)])
+    row += [["pooled AUC", pooled["auc"]], ["pooled accuracy", pooled["accuracy"]],
+            ["rows", pooled["rows"] or None]]
+    if pooled["calibration"]:  # the task is binary
+        low, high = pooled["auc_interval"] or (None, None)
+        row += [["pooled AUC 95% low", low], ["pooled AUC 95% high", high],
+                *([f"pooled {name.replace('_', ' ')}", pooled[name]]
+                  for name in ("sensitivity", "specificity", "average_precision"))]
+    if with_flow:
+        preparation, counts = with_flow.analysis.preparation, list(totals[-1]["flow"])
+        incomplete = counts.pop(len(preparation.criteria))
+        pooled["flow"], notes = flow.report(preparation, counts, pooled["rows"], incomplete, is_shared=True)
+        notes += ["the flow of rows lacks those that sites have withheld"] * bool(pooled["withheld"])
+        pooled["notes"] += notes
+    return {**pooled, "sites": sorted(sites), "row": row}
+
+
+def fine_edges(counts: list[int]) -> Array:
+    rows, edges = max(1, sum(map(abs, counts))), [COARSE]
+    for low, high, count in zip(COARSE[:-1], COARSE[1:], counts[1:-1], strict=True):
+        if (parts := 1 + abs(count) * DIVISIONS // rows) > 1:
+            edges.append(low + (high - low) * (np.arange(1, parts) / parts))
+    return np.unique(np.concatenate(edges))
+
+
+def _pooled(rounds: list[Totals]) -> Document:
     """Everything rests on the second round, so a site that has dropped out is in none of it."""
     edges, totals = fine_edges(rounds[0]["scores"]), rounds[1]
     negative, positive = (np.array(totals[name][:len(edges) + 1], float) for name in ("negative", "positive"))
@@ -64,7 +135,7 @@ def _average_precision(negative: Array, positive: Array) -> float:
     return float(positive[::-1] @ (hits / np.maximum(predicted, 1)) / positive.sum())
 
 
-def effect_of_limits(totals: Totals, sites: Mapping[str, Mapping[str, float]]) -> Document:
+def _effect_of_limits(totals: Totals, sites: Mapping[str, Mapping[str, float]]) -> Document:
     """Names the sites whose limits have changed the totals, and bounds the error in the worst case.
 
     totals: of the last round
@@ -125,7 +196,7 @@ def _calibration_errors(both: Array, moved: float, groups: list[float]) -> tuple
     return min(worst, 2 * math.hypot(*groups) / math.sqrt(6) / fewest), worst
 
 
-def with_effect_of_ties(result: Document, rounds: list[Totals]) -> Document:
+def _with_effect_of_ties(result: Document, rounds: list[Totals]) -> Document:
     """Removes the scores that rest on ranks if the outputs are too close for the bins.
 
     The totals do not show whether the outputs in a bin are equal. They are taken to be if it can hold only 0

@@ -1,0 +1,43 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Turns the outcome of an evaluation's sums into its result.json."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from anabranch._base.documents import Document
+from anabranch._questions.evaluations.site_scores import AUC, LABELS
+
+_BINARY = {"events": "events", "sensitivity": "pooled sensitivity", "specificity": "pooled specificity",
+           "average_precision": "pooled average precision", "brier": "pooled Brier score",
+           "observed_over_expected": "observed over expected",
+           "calibration_intercept": "calibration intercept", "calibration_slope": "calibration slope"}
+_INTERVALS = "auc", "calibration_intercept", "calibration_slope"
+
+
+def mean_label(metric: str) -> str:
+    return f"mean of site {'AUCs' if metric == AUC else LABELS.get(metric, metric)}"
+
+
+def report(found: Document, sites: Sequence[str], model: object) -> Document:
+    """The row is a list of pairs, because the order of its columns matters."""
+    intervals = [f"{key}_interval" for key in _INTERVALS]
+    result: Document = dict.fromkeys(["auc", "accuracy", *_BINARY, *intervals])
+    result |= {"roc": [], "calibration": [], "max_error": {}, **found, "sites": sorted(sites)}
+    means, own = result.pop("means"), result.pop("own")
+
+    def interval(key: str, label: str) -> list[list[object]]:
+        ends = zip(("low", "high"), result.get(f"{key}_interval") or (None, None), strict=True)
+        return [[f"{label} 95% {end}", value] for end, value in ends if key in _INTERVALS]
+
+    row: list[list[object]] = [["model", model]]
+    for metric, mean in means.items():
+        row += [[f"{site} {LABELS.get(metric, metric)}", own[metric].get(site)]
+                for site in sorted(sites) if metric in own]
+        row.append([mean_label(metric), mean])
+    row += [["pooled AUC", result["auc"]], ["pooled accuracy", result["accuracy"]], ["rows", result["rows"]]]
+    if result.pop("is_binary", False):
+        row += interval("auc", "pooled AUC")
+        for key, label in _BINARY.items():
+            row += [[label, result[key]], *interval(key, label)]
+    return result | {"row": row}
