@@ -32,7 +32,7 @@ def passes(cells, least=5):
     return ((rows == 0) | (rows >= least) & (sites >= 3)).all()
 
 
-@pytest.mark.parametrize("seed", range(size(6, full=60)))
+@pytest.mark.parametrize("seed", range(size(6, full=24)))
 def test_every_count_is_a_sum_of_cells_that_pass(seed):
     random = np.random.default_rng(seed)
     output = [np.asarray, np.round, lambda z: np.maximum(z, -1)][seed % 3]

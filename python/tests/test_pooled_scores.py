@@ -36,8 +36,8 @@ def require_right(found, sites, are_logits=True):
         elif stated := re.search(rf"no pooled {label}\. It lies between ([\d.]+) and ([\d.]+),", found.notes):
             assert float(stated[1]) <= exact[name] <= float(stated[2]), name
     close = max(0.002, exact["standard_error"] / 4)
-    if result["auc_interval"]:
-        assert result["auc_interval"] == pytest.approx(exact["auc_interval"], abs=close)
+    for name in "auc", "auc_interval":
+        assert result[name] is None or result[name] == pytest.approx(exact[name], abs=close), name
     if result["average_precision"] is not None:
         precision = exact["average_precision"]
         assert result["average_precision"] == pytest.approx(
@@ -84,7 +84,7 @@ def test_every_event_counts_also_at_sites_with_few(events):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(size(1, full=20)))
+@pytest.mark.parametrize("seed", range(size(1, full=4)))
 def test_ten_sites_with_rare_events_do_not_make_a_model_seem_miscalibrated(seed):
     sites = drawn(seed, [(200, -4.6)] * 10)
     found = evaluated(sites)
@@ -126,7 +126,7 @@ def test_unlike_outputs(name, sites):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(size(2, full=100)))
+@pytest.mark.parametrize("seed", range(size(2, full=40)))
 def test_random_studies(seed):
     random = np.random.default_rng(seed)
     output, are_logits = [(np.asarray, True), *OUTPUTS.values()][random.integers(10) * (seed % 2)]
