@@ -50,7 +50,7 @@ def test_suppressed_numbers_and_merged_categories_are_named(capsys):
     assert as_frame(result)["merged"]["ward"] == {"categories": ["B", "C"], "other": True, "count": 21}
     assert [note.split(", because")[0] for note in result["notes"]] == [
         "the numbers of 'local', 'unit' are suppressed", "some quantiles of 'age' are suppressed",
-        "categories of 'ward' are merged"]
+        "there is no histogram of 'age'", "categories of 'ward' are merged"]
 
 
 def test_unlisted_categories_are_merged_with_a_note():
