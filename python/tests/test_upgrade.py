@@ -124,5 +124,6 @@ def test_the_finished_analysis_opens_and_the_unfinished_ones_are_asked_again(stu
 def test_new_runs_give_what_they_gave(study):
     study.until(lambda: not isinstance(submitted(study, GLM), AnabranchError))
     assert_is_pooled_fit(study.runs.analysis(study.ended(study.runs.list()[-1])))
-    trained = study.runs.submit(study.app, MASKED | {"protection.bits": 28, "aggregation.optimizer": "momentum"})
+    trained = study.runs.submit(study.app, MASKED | {"protection.bits": 28,
+                                                     "aggregation.optimizer": "momentum"})
     assert study.ended(trained).digest == study.runs.show(1).digest
