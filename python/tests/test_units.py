@@ -235,7 +235,9 @@ def test_statistics_lack_only_the_columns_with_another_unit(capsys):
     with pytest.raises(AnabranchError, match="the app cannot use these statistics.*'height' seems"):
         require_all_numbers(result)
     stated = statistics(sites, ["height"], differs_by_site="height")
-    assert (stated["columns"][0]["mean"], stated["notes"]) == (pytest.approx(pooled.height.mean()), [])
+    assert stated["columns"][0]["mean"] == pytest.approx(pooled.height.mean())
+    # No range of heights has values of three sites.
+    assert [each.split(",")[0] for each in stated["notes"]] == ["there is no histogram of 'height'"]
 
 
 def test_statistics_of_only_cut_points_or_with_a_criterion_are_checked_too():
