@@ -50,6 +50,15 @@ def test_an_evaluation_with_a_flow_decodes_as_it_did(tmp_path):
     assert found["auc"] == pytest.approx(before["auc"], rel=1e-12)
 
 
+def test_a_masked_evaluation_of_an_app_in_version_6_decodes_as_it_did(tmp_path):
+    with tarfile.open(FIXTURE.with_name("evaluation-6.tar.xz")) as archive:
+        archive.extractall(tmp_path, filter="data")
+    before = json.loads((tmp_path / "result.json").read_text())
+    (tmp_path / "result.json").unlink()
+    found = result_of(read_run(tmp_path), "evaluation")
+    assert {"format": 1, **found} == before and found["rows"] == 740 and found["average_precision"]
+
+
 def test_sums_of_another_run_are_refused(state):
     for name in "sums.bin", "final.safetensors":
         shutil.copy(state / "run-store/4" / name, state / "run-store/1")
