@@ -122,9 +122,10 @@ def test_the_brier_score_of_a_confident_model_does_not_count_its_errors():
     assert found.row["pooled Brier score"] is None and "no Brier score" in found.notes
 
 
-def test_no_site_sends_its_bins_even_without_masks():
+@pytest.mark.parametrize("count", [2, 4])
+def test_no_site_sends_its_bins_even_without_masks(count):
     """Two runs differ only in the sites' secrets, so whatever they have in common is in the clear."""
-    sites = drawn(0, [*SMALL, (40, 0)])
+    sites = drawn(0, [*SMALL, (40, 0)][:count])
     first, second = (evaluated(sites, Limits(1, False, shows_own=True), seed) for seed in (1, 2))
     assert first.result == second.result
     for about in "numbers under secret pads", "pairs of rows", "precision at each event":

@@ -93,7 +93,7 @@ def test_ten_sites_with_rare_events_do_not_make_a_model_seem_miscalibrated(seed)
 
 @pytest.mark.parametrize(("sites", "limits", "absent"), [
     (UNEQUAL, Limits(), set()), (UNEQUAL, Limits(5), set()), (UNEQUAL, NO_LIMITS, set()),
-    ([(300, -1)], ALONE, set()), ([(900, -2), (500, -1)], ALONE, {"average_precision"})])
+    ([(300, -1)], ALONE, set()), ([(110, -1), (70, 0)], ALONE, set())])
 def test_ordinary_outputs_give_the_scores_and_the_calibration_line(sites, limits, absent):
     sites = drawn(4, sites)
     found = evaluated(sites, limits)
@@ -121,7 +121,7 @@ def test_unlike_outputs(name, sites):
     sites = drawn(len(name), sites, output, are_logits=are_logits)
     found = evaluated(sites, Limits() if sites[2:] else ALONE)
     absent = require_right(found, sites, are_logits)
-    assert "auc" not in absent or name in ("few values", "near 1") or not sites[2:]
+    assert "auc" not in absent or name in ("few values", "near 1")
     assert name not in ("infinite", "large logits") or "no calibration intercept or" in found.notes
 
 
@@ -154,6 +154,13 @@ def test_a_few_rows_beside_frequent_values_leave_the_auc():
     sites = drawn(0, [(2000, -1)] * 3, lambda z: np.sign(z + 1))
     sites[0].scores[:2] = 0.3
     assert "auc" not in require_right(evaluated(sites), sites)
+
+
+def test_an_auc_that_the_intervals_leave_in_doubt_is_absent():
+    sites = [binary(np.repeat([-2, -1], 30), np.isin(np.arange(60), [*range(low), *range(30, 40)]))
+             for low in (1, 1, 0)]
+    found = evaluated(sites)
+    assert "auc" in require_right(found, sites) and "no pooled AUC. It lies between" in found.notes
 
 
 def test_rows_of_one_label_have_only_their_share_of_right_predictions():

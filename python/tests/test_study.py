@@ -232,7 +232,12 @@ def test_statistics_scale_a_run_that_an_evaluator_then_validates(study):
     for row, model in zip(rows, (trained.model_file(), file), strict=True):
         truth, logits = scored(model, "north", "external")
         assert row["pooled AUC"] == pytest.approx(roc_auc_score(truth, logits), abs=1e-3)
-        assert (row["rows"], row["pooled accuracy"]) == (len(truth), np.mean((logits > 0) == truth))
+        # The accuracy is absent if a model misses only a few rows of one label.
+        cells = [np.bincount(2 * own + (outputs > 0), minlength=4)
+                 for own, outputs in (scored(model, "north"), (truth, logits))]
+        has_few = any(0 < each < 5 for each in np.ravel(cells))
+        assert row["rows"] == len(truth)
+        assert row["pooled accuracy"] == (None if has_few else np.mean((logits > 0) == truth))
         assert row["external AUC"] == pytest.approx(roc_auc_score(*scored(model, "external")))
     study.kill("external")
 

@@ -31,9 +31,10 @@ MODULUS = math.prod(prime(WORD_BITS, 1 + word) for word in range(WORDS))
 
 
 class HiddenProducts:
-    """One party's side. A run needs at least three sites, and may have only one such object.
+    """One party's side. A run may have only one such object.
 
-    keys: those that this site shares with the next and the previous role, or none if it has no role
+    keys: those that this site shares with the next and the previous role, or none if it has no role. Of two
+        sites, the first has a single key of its own and learns the numbers, as it does in the pooled test
     further: those that the first site shares with each site that has no role
     """
 
@@ -50,8 +51,10 @@ class HiddenProducts:
         def shared(*positions: int) -> list[bytes]:
             return [own.agree(public[each].to_bytes(KEY_BYTES)) for each in positions]
 
-        if place is None or place >= ROLES:
+        if place is None or place >= (ROLES if len(public) >= ROLES else 1):
             return HiddenProducts(place, [], [] if place is None else shared(0))
+        if len(public) < ROLES:
+            return HiddenProducts(place, [derive(seat.secret, "only role")], shared(*range(1, len(public))))
         return HiddenProducts(place, shared((place + 1) % ROLES, (place - 1) % ROLES),
                               shared(*range(ROLES, len(public))) if place == 0 else [])
 
@@ -73,7 +76,7 @@ class HiddenProducts:
         """Returns the sums of all sites' parts of some products. The pads cancel, and hide each part."""
         own = np.array(parts, object)
         pads, cover = self._pads(own.shape)
-        total, = yield Request(about, [_part(own + pads[0] - pads[1] + cover)])
+        total, = yield Request(about, [_part(own + (pads[0] - pads[1]) * (len(self._keys) > 1) + cover)])
         return list(total.tolist())
 
     def _pads(self, shape: tuple[int, ...]) -> tuple[Array, Array | int]:
@@ -85,7 +88,7 @@ class HiddenProducts:
             return np.array([int.from_bytes(each) % MODULUS for each in stream.tolist()], object
                             ).reshape(shape)
 
-        pads = np.array([*map(drawn, self._keys)]) if self._keys else np.zeros((2, *shape), object)
+        pads = np.array([*map(drawn, self._keys), *np.zeros((2 - len(self._keys), *shape), object)])
         return pads, sum(map(drawn, self._further)) * (-1 if self._position == 0 else 1)
 
 

@@ -9,11 +9,10 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.disclosure.hidden_products import ROLES
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.evaluations import bins, calibration, histograms
 from anabranch._questions.evaluations.hidden_ranks import HiddenRanks
-from anabranch._questions.evaluations.interval_ranks import IntervalRanks
+from anabranch._questions.evaluations.own_ranks import OwnRanks
 from anabranch._questions.evaluations.ranking import Estimate, Ranking, auc_tolerance, precision_tolerance
 from anabranch._questions.totals.program import Program, Request, counts
 
@@ -86,8 +85,7 @@ class BinaryScores:
         limits, found, are_logits = self._limits, self._found, self._are_logits
         # There would be about as many sums over a label as it has rows.
         has_rows = min(each.rows for each in ranking.histograms) >= 2 * limits.pooled
-        ranks = ((yield from HiddenRanks.of(ranking, limits)) if len(limits.seat.sites) >= ROLES
-                 else IntervalRanks(ranking))
+        ranks = (yield from HiddenRanks.of(ranking, limits)) if limits.seat.sites[1:] else OwnRanks(ranking)
         auc, squares = yield from ranks.auc(has_rows)
         if self._shows_auc(auc, ranking) and has_rows:
             variance = ranking.variance(auc.value, squares)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The AUC and the average precision at three or more sites, from bins whose counts nobody learns.
+"""The AUC and the average precision at several sites, from bins whose counts no sum shows.
 
 Only the order of the rows within a bin is in doubt, however wide the intervals that pass are.
 """
