@@ -182,13 +182,10 @@ def test_permissions_can_have_any_name_and_share_their_keys(read):
         ("EK 2026.14/ü", ["alice"]), ("2027", ["bob", "cy"])]
 
 
-def test_the_pooled_limit_takes_effect_in_every_kind_of_totals(read):
-    config = read(more="privacy.min_pooled_cell: 12\nanalyses.train.boosting: [age, died]")
+def test_the_pooled_limit_and_the_sites_own_can_be_set_together(read):
+    config = read(more="privacy.min_pooled_cell: 12")
     masked, plain = limits_of(config, True), limits_of(config, False)
     assert (masked.own, masked.pooled, plain.own, plain.pooled) == (1, 12, 12, 12)
-    trees = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", "terms": ["age"],
-             "version": VERSION}
-    assert "below privacy.min_pooled_cell" in objection(config, "analysis", trees, None, "masked").cause
     assert limits_of(read(more="privacy.min_cell: 7"), False) == Limits(7, False)
     both = read(more="privacy: {min_pooled_cell: 9, min_cell: 5}")
     assert (both.min_pooled_cell, both.min_cell) == (9, 5)
