@@ -42,7 +42,8 @@ def evaluate(invitation: Invitation, model: Any, folder: pathlib.Path, floor: Pr
 
     def take_part(client: Client, training: Training, *_: object) -> bool:
         # To the job, sending sums is training.
-        client.trainer = Evaluator(str(invitation.client), folder, training, floor, limits, counts, on_sites)
+        evaluator: Any = Evaluator(str(invitation.client), folder, training, floor, limits, counts, on_sites)
+        client.trainer = evaluator
         client._only_evaluates = False
         client.hand_rounds_to(SumsHandler)
         client.take_part()
