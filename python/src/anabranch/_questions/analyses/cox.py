@@ -30,6 +30,7 @@ from anabranch.errors import AnabranchError
 
 MAX_RISK_VALUES = 200_000  # times × coefficients of a shared baseline
 LARGEST_SHIFT = 0.5  # in standard errors
+MARGIN = 2  # the true shift can be twice its estimate
 DEVIATIONS = 3  # of the part of a shift that no site can compute
 SHIFTS = "the effect of rounded and merged times on the score"
 
@@ -112,7 +113,7 @@ def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> P
         raise too_coarse([f"an estimate of their effect would rest on {limits.rule}"])
     score, variance = yield from add_reals(SHIFTS, [merged.score_change(max(limits.pooled, limits.own)),
                                                     merged.unknown_order()])
-    fit["shifts"] = (np.abs(product(covariance, score)) / np.sqrt(covariance.diagonal())
+    fit["shifts"] = (MARGIN * np.abs(product(covariance, score)) / np.sqrt(covariance.diagonal())
                      + DEVIATIONS * math.sqrt(variance / fit["events"])).tolist()
     if causes := coarseness(fit, LARGEST_SHIFT):
         raise too_coarse(causes)
