@@ -16,7 +16,7 @@ import numpy as np
 
 import anabranch
 from anabranch._protocol.privacy._schemes import SCHEMES
-from anabranch._protocol.privacy.masked_parameters import AUTOMATIC, MaskedParameters
+from anabranch._protocol.privacy.masked_parameters import AUTOMATIC, MaskedParameters, dither_key
 
 SITES, VALUES, STEP = 3, 100, 2.0**-10
 PROTECTIONS: dict[str, dict[str, object]] = {
@@ -49,7 +49,8 @@ def masking_millis(count: int) -> float:
             "grids": [{"block": 0, "maxExponent": AUTOMATIC}]}
     seeds, start = [os.urandom(32) for _ in range(count)], time.process_time()
     for segment in range(SEGMENTS):
-        MaskedParameters(plan, {"index": segment, "block": 0, "length": SEGMENT}).encode(changes, 1, seeds)
+        encoding = MaskedParameters(plan, {"index": segment, "block": 0, "length": SEGMENT})
+        encoding.encode(changes, 1, dither_key([changes.astype("<f4").tobytes()]), seeds)
     return 1e9 * (time.process_time() - start) / (SEGMENT * SEGMENTS)
 
 

@@ -143,7 +143,7 @@ class Auditor:
             name = f"{part['clientId']}/{part['session']}" if record.key == OPENER else part["clientId"]
             update = part["planId"], name
             parts = began[update, part["session"]]
-            parts.setdefault(part["part"], part["segments"])  # what comes again is a duplicate
+            parts.setdefault(part["part"], part.get("segments", []))  # what comes again is a duplicate
             if len(parts) == part["parts"]:
                 if record.partition in trimmed:
                     self._trimmed.setdefault(update, record.timestamp)

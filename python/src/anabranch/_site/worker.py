@@ -114,7 +114,7 @@ def _exit_without_service(lease: pathlib.Path) -> None:
 
 def _take_part(folder: pathlib.Path, config: WorkerConfig, saves: bool) -> str:
     """Returns what the site's administrator is told at the end."""
-    floor = SharedFloor(**config.floor, journal=pathlib.Path(config.journal))
+    floor = SharedFloor(**config.floor, journal=pathlib.Path(config.journal), shows_own=config.shows_own)
     if floor.epsilon and not exists(floor.journal):
         raise AnabranchError(f"{floor.journal} is missing, so the spent privacy budget is unknown. Restore "
                              "that file, and make sure that a launch command can see it")

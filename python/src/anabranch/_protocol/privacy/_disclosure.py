@@ -18,6 +18,10 @@ class TooFewRows(RefusalError):
     """Its message does not say how few, so a site can always report it."""
 
 
+def is_held_out(metric: str) -> bool:
+    return metric.startswith(_OF_HELD_OUT_ROWS)
+
+
 def require_rows(rows: int, least: int, what: str) -> None:
     if rows < least:
         raise TooFewRows(f"{what} has fewer than {least} rows, the minimum for this site to send anything "
@@ -27,7 +31,7 @@ def require_rows(rows: int, least: int, what: str) -> None:
 def permitted(metrics: Mapping[str, float], floor: PrivacyFloor, evaluates: bool, warn: Callable[[str], None]
               ) -> dict[str, float]:
     """Returns the metrics that may leave. evaluates: whether all of them rest on the held-out rows"""
-    held_out = {name for name in metrics if evaluates or name.startswith(_OF_HELD_OUT_ROWS)}
+    held_out = {name for name in metrics if evaluates or is_held_out(name)}
     kept = set(metrics)
     if floor.metrics is not None:
         kept &= {*floor.metrics, *(() if evaluates else _REQUIRED)}

@@ -46,12 +46,14 @@ class PairMasks:
     two payloads under one mask. A process that lacks the plan's key asks the job to reopen the round.
 
     confirmed: the sites' public signing keys by name; None accepts any key
+    masks_metrics: whether the site also needs masks in evaluation rounds
     """
 
     def __init__(self, site: str, federation: str, records: Records, signer: Signer | None,
-                 confirmed: Mapping[str, str] | None) -> None:
+                 confirmed: Mapping[str, str] | None, masks_metrics: bool = False) -> None:
         self._site, self._federation, self._records = site, federation, records
         self._signer, self._confirmed = signer, confirmed
+        self._masks_metrics = masks_metrics
         self._blocked_plan = 0
         self._bound: tuple[Fields | None, bytes] = None, b""
         self.renew()
@@ -63,6 +65,11 @@ class PairMasks:
         self._signature = self._signer.header(
             PURPOSE, self._subject(self._site), self._key.public, 0) if self._signer else b""
 
+    def _is_needed(self, plan: Fields) -> bool:
+        """In an evaluation by too few sites, the site keeps its metrics instead."""
+        return is_asked(plan) or (
+            self._masks_metrics and is_between_sites(plan) and len(plan["cohort"]) >= FEWEST_SITES)
+
     def _subject(self, site: str) -> bytes:
         return f"{self._federation}/{site}".encode()
 
@@ -72,7 +79,7 @@ class PairMasks:
 
     def is_blocked(self, announcement: Fields) -> bool:
         """Whether the site has to wait for a plan with a newer key, for which `offer` then asks."""
-        if not is_asked(announcement["plan"]) or announcement.get("maskKeys") is None:
+        if not self._is_needed(announcement["plan"]) or announcement.get("maskKeys") is None:
             return False
         if self._context(announcement) in self._used:
             self.renew()
@@ -84,7 +91,7 @@ class PairMasks:
 
     def admit(self, announcement: Fields) -> None:
         """Raises SitOut unless the masks would hide this site's values among those of confirmed sites."""
-        if is_asked(announcement["plan"]):
+        if self._is_needed(announcement["plan"]):
             self._agree(announcement)
 
     def _agree(self, announcement: Fields) -> list[tuple[Fields, bytes]]:
@@ -122,7 +129,7 @@ class PairMasks:
 
         streamed: the header of a sum that does not close its round, which has masks of its own
         """
-        if not is_asked(announcement["plan"]):
+        if not self._is_needed(announcement["plan"]):
             return NO_SEEDS
         context = self._context(announcement, streamed)
         if context in self._used:

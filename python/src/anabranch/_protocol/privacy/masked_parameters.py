@@ -8,16 +8,16 @@ reveal their scales in order to agree on one.
 
 from __future__ import annotations
 
-import hashlib
+import hmac
 import math
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 import numpy as np
 import numpy.typing as npt
 
 from anabranch._protocol.privacy import masks
 from anabranch._protocol.privacy.hidden import Numbers, pack, unpack
-from anabranch._protocol.privacy.keys import KeyStream
+from anabranch._protocol.privacy.keys import KEY_BYTES, KeyStream, derive
 from anabranch._protocol.wire.records import Fields
 
 WORD_BITS = 27  # two such words for each element of the longest segment fit one Kafka record
@@ -36,6 +36,18 @@ def value_bits(segment: Fields) -> int:
     return WORD_BITS * (4 if segment["length"] <= SMALL_SEGMENT else 2)
 
 
+def dither_key(payloads: Iterable[bytes]) -> bytes:
+    """Returns the key of an update's dither, given its segments as float32.
+
+    It follows from the site's own values, so results stay reproducible, and from all of them, so that it
+    cannot be guessed for a short segment.
+    """
+    key = bytes(KEY_BYTES)
+    for values in payloads:
+        key = hmac.digest(key, values, "sha256")
+    return key
+
+
 class MaskedParameters:
     """The wide encoding of one parameter segment under one plan."""
 
@@ -52,11 +64,10 @@ class MaskedParameters:
         """The changes of a site with this weight are rounded to multiples of the step."""
         return float(self._total_weight / weight / self._scale)
 
-    def encode(self, changes: Doubles, weight: int, seeds: Sequence[bytes]) -> bytes:
-        """Encodes and masks a site's changes, which must be within ±2^max_exponent."""
-        # Without the dither, the low digits of a sum would show the changes that are far smaller than the
-        # others. It follows from the site's own values, so results stay reproducible.
-        dither = KeyStream(hashlib.sha256(changes.astype("<f4").data).digest())
+    def encode(self, changes: Doubles, weight: int, key: bytes, seeds: Sequence[bytes]) -> bytes:
+        """Encodes and masks a site's changes, which must be within ±2^max_exponent. key: of the dither"""
+        # Without the dither, the low digits of a sum would show the changes that are far smaller than others.
+        dither = KeyStream(derive(key, "dither", self._index))
         factor = weight / self._total_weight * self._scale
         runs = np.zeros((self._words, len(changes) + 1), np.int32)  # a last 0 shows a wrong mask
         for at in range(0, len(changes), RUN):

@@ -55,17 +55,19 @@ class ProtectedUpdate:
         self._noise = self._plan["training"]["noise"] or {"by": None}
         self._weight = min(head["samples"], self._plan["maxSamples"])
         self._ticket = {"maskKey": b"", "signature": b""}
+        self._dither_key = b""
+        self.seeds: list[bytes] = []  # of its masks
         self.clipped: str | None = None  # set by protect if aggregation.clipping scaled the update down
         self._rounding = single_words.RoundingLoss(self._plan, self._weight)
         self.overhead = OVERHEAD_BYTES if self._kind in ("sealed", "masked") else 0  # of a record
         if _pair_masks.is_between_sites(self._plan):
             if _pair_masks.is_asked(self._plan) and not _pairs.each:
                 raise SitOut("the plan asks for masks, but has neither unmasking servers nor mask keys")
-            self._seeds, self._ticket = _pairs.each, {"maskKey": _pairs.keys, "signature": b""}
+            self.seeds, self._ticket = _pairs.each, {"maskKey": _pairs.keys, "signature": b""}
         elif self._kind == "masked":
             own, context = ExchangeKey(), masks.context(announcement, topics.records)
-            self._seeds = [masks.seed(own, bytes.fromhex(key), context)
-                           for key in self._asked["openers"]["sets"]]
+            self.seeds = [masks.seed(own, bytes.fromhex(key), context)
+                          for key in self._asked["openers"]["sets"]]
             self._ticket = {"maskKey": own.public, "signature": signer.header(
                 f"/ticket/{head['clientId']}", context, own.public, 0) if signer else b""}
 
@@ -84,7 +86,7 @@ class ProtectedUpdate:
 
     def protect_each(self, coded: Iterable[Fields], encoder: UpdateEncoder, old: Mapping[int, Sliced],
                      untrained: Callable[[Fields], list[slice]] = lambda segment: []) -> Iterator[Fields]:
-        """Like `protect`, one segment at a time. With a clip, `coded` is iterated twice.
+        """Like `protect`, one segment at a time. `coded` may be iterated several times.
 
         untrained: returns the runs of a segment's elements that the update's tensor list excludes
         """
@@ -112,6 +114,8 @@ class ProtectedUpdate:
         if norm > clip and not self._noise["by"]:
             self.clipped = (f"{CLIPPED_AT_SITE}: aggregation.clipping scaled its norm from {norm:g} "
                             f"to {clip:g}")
+        if self._kind == "masked" and not self._asked["bits"]:
+            self._dither_key = masked_parameters.dither_key(part["values"] for part in coded)
         try:
             for part, segment, x, is_clipped in each():
                 if encoder.slices and not encoder.slices.includes(segment):
@@ -140,13 +144,13 @@ class ProtectedUpdate:
             return {} if self._kind != "masked" else self._fields(
                 np.frombuffer(part["values"], "<f4").astype(np.float64), segment, encoder, old)
         words = np.frombuffer(part["values"], "<i4").astype(np.int64)
-        seeds = self._seeds if self._kind == "masked" else ()
+        seeds = self.seeds if self._kind == "masked" else ()
         words = masks.masked(words, seeds, bits, self._plan["planId"], segment["index"])
         return {"values": pack(words, bits)}
 
     def of_sum(self, runs: exact_sums.Runs, segment: Fields, header: bytes = b"") -> Fields:
         """The fields of a segment with a site's integers for an exact sum."""
-        seeds = self._seeds if self._kind == "masked" else ()
+        seeds = self.seeds if self._kind == "masked" else ()
         values = header + exact_sums.payload(runs, seeds, self._plan["planId"], segment["index"])
         return {"valueCode": (HIDDEN, {}), "values": values}
 
@@ -168,15 +172,15 @@ class ProtectedUpdate:
         plan, bits = self._plan, self._asked["bits"]
         if is_wide(plan, segment):
             return MaskedBuffers(plan, encoder.manifest, segment).encode(
-                x.astype(np.float32), saturated(block[place(segment)]), self._weight, self._seeds)
+                x.astype(np.float32), saturated(block[place(segment)]), self._weight, self.seeds)
         if masked_parameters.is_asked(plan, segment):
             wide = masked_parameters.MaskedParameters(plan, segment)
             single_words.require_range(encoder, segment, x, wide.max_exponent)
             self._rounding.add(x, segment, encoder.manifest)
-            return wide.encode(x, self._weight, self._seeds)
+            return wide.encode(x, self._weight, self._dither_key, self.seeds)
         numbers = single_words.for_masking(plan, encoder, segment, x, self._weight)
         self._rounding.add(x, segment, encoder.manifest)
-        return pack(masks.masked(numbers, self._seeds, bits, plan["planId"], segment["index"]), bits)
+        return pack(masks.masked(numbers, self.seeds, bits, plan["planId"], segment["index"]), bits)
 
     def _masked_sparse(self, sparse: SparseUpdate, x: Doubles, segment: Fields, encoder: UpdateEncoder,
                        received: Sliced) -> Fields:
@@ -184,7 +188,7 @@ class ProtectedUpdate:
         index, words = sparse.encode(segment, x.astype(np.float32), received, lambda sent: (
             single_words.for_masking(plan, encoder, segment, sent, self._weight)))
         return {**index, "valueCode": (HIDDEN, {}),
-                "values": pack(masks.masked(words, self._seeds, bits, plan["planId"], segment["index"]), bits)}
+                "values": pack(masks.masked(words, self.seeds, bits, plan["planId"], segment["index"]), bits)}
 
     def _encrypted(self, x: Doubles, segment: Fields, encoder: UpdateEncoder, block: Sliced) -> bytes:
         assert self._topics.model_key.secret

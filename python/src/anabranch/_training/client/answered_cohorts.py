@@ -16,6 +16,7 @@ from anabranch._protocol.wire.records import Fields
 
 FILE = "cohorts"
 TOTALS = "totals"  # stands for every round of a run that sums exactly, since each is about the same rows
+SCORES = "scores/"  # before a model, for the cohort whose sum has the site's masked scores of it
 
 
 class AnsweredCohorts:
@@ -32,13 +33,26 @@ class AnsweredCohorts:
                 self._known.setdefault(each, set()).add(cohort)
         return self._known.setdefault(model, set())
 
+    def claim_scores(self, announcement: Fields) -> bool:
+        """Whether the site may add its scores of this model to a sum. Only the first cohort gets them.
+
+        An evaluation round and the next training round score the same model, often at different sites.
+        """
+        model, cohort = _digests(announcement, is_exact=False)
+        if self._cohorts(SCORES + model) - {cohort}:
+            return False
+        self._note(SCORES + model, cohort)
+        return True
+
     def has_other(self, announcement: Fields, is_exact: bool) -> bool:
         model, cohort = _digests(announcement, is_exact)
         return bool(self._cohorts(model) - {cohort})
 
     def note(self, announcement: Fields, is_exact: bool) -> None:
         """The entry is on the disk when this returns."""
-        model, cohort = _digests(announcement, is_exact)
+        self._note(*_digests(announcement, is_exact))
+
+    def _note(self, model: str, cohort: str) -> None:
         if cohort not in self._cohorts(model):
             append(self._file, f"\n{model} {cohort};".encode("ascii"))
             self._cohorts(model).add(cohort)

@@ -160,16 +160,17 @@ def avro_size(values: bytes) -> int:
 
 
 def each_record(update: Fields, segments: Sequence[Fields] | Spool[Fields] | DenseSegments,
-                encode: Callable[[Fields], bytes], max_bytes: int, leading: Sequence[Fields] = ()
-                ) -> Iterator[bytes]:
+                encode: Callable[[Fields], bytes], max_bytes: int, leading: Sequence[Fields] = (),
+                last: Callable[[Fields], bytes] | None = None) -> Iterator[bytes]:
     """Yields the fewest records that hold the segments in their order.
 
     Every record states the number of parts, so the segments are measured in a first pass. `DenseSegments`
     count with their largest possible sizes instead. Records with packed values have a lower limit.
 
     leading: Entries that precede the segments.
+    last: Encodes a further part without segments, given its other fields.
     """
-    head = {**update, "part": 0, "parts": len(leading) + len(segments), "segments": []}
+    head = {**update, "part": 0, "parts": len(leading) + len(segments) + bool(last), "segments": []}
     empty = len(encode(head))
 
     def size_and_limit(segment: Fields) -> tuple[int, int]:
@@ -187,7 +188,10 @@ def each_record(update: Fields, segments: Sequence[Fields] | Spool[Fields] | Den
         counts[-1] += 1
         size, limit = size + more, min(limit, own_limit)
     remaining = itertools.chain(leading, segments)
+    parts = len(counts) + bool(last)
     for part, count in enumerate(counts):
-        yield encode({**update, "part": part, "parts": len(counts),
+        yield encode({**update, "part": part, "parts": parts,
                       "segments": list(itertools.islice(remaining, count)),
                       "metrics": update["metrics"] if part == 0 else {}})
+    if last:
+        yield last({**update, "part": parts - 1, "parts": parts, "metrics": {}})

@@ -2,7 +2,7 @@
 """Turns the result of a round into the pending update of a site's state."""
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 
 import numpy as np
 
@@ -12,6 +12,7 @@ from anabranch._protocol.codec import UpdateEncoder, _shared_low_rank, frozen
 from anabranch._protocol.codec.innovation import Novelty, is_asked
 from anabranch._protocol.codec.update import has_common_positions
 from anabranch._protocol.privacy import _pair_masks, _shortening, _stored_masks
+from anabranch._protocol.privacy._shared_floor import SharedFloor
 from anabranch._protocol.privacy.exact_sums import DIGITS_TENSOR, TENSOR, Runs
 from anabranch._protocol.privacy.floor import kind_of
 from anabranch._protocol.privacy.protector import Protector
@@ -20,9 +21,10 @@ from anabranch._protocol.transport.topics import Topics
 from anabranch._protocol.wire.records import Fields
 from anabranch._protocol.wire.reported import MAX_METRICS
 from anabranch._protocol.wire.signature import Signer
-from anabranch._training.client import slow_link
+from anabranch._training.client import pooled_metrics, slow_link
 from anabranch._training.client.answered_cohorts import AnsweredCohorts
 from anabranch._training.client.outbox import Outbox, each_record
+from anabranch._training.client.pooled_metrics import PooledMetrics
 from anabranch._training.client.sent_log import SentLog
 from anabranch._training.client.state import State
 from anabranch._training.client.trainer import Trained
@@ -42,7 +44,8 @@ class UpdateWriter:
         self._uploads = frozen.Uploads()
         self._cohorts = AnsweredCohorts(state.folder)
         self.pairs = _pair_masks.PairMasks(me, topics.federation, topics.records, signer,
-                                           protector._floor._confirmed_sites())
+                                           protector._floor._confirmed_sites(),
+                                           isinstance(protector._floor, SharedFloor))
 
     def admit(self, announcement: Fields, manifest: Fields) -> None:
         """Checks a plan's masks between sites, before anything is computed for it."""
@@ -65,10 +68,16 @@ class UpdateWriter:
         pending, plan, records = self._state.pending, announcement["plan"], self._topics.records
         assert pending and pending.masks
         stored, seeds = pending.masks, self.pairs.seeds(announcement)
-        self._head(plan, pending.samples, pending.metrics, repeats=pending.plan_id)
+        last = records.decode(self._state.record(len(pending.lengths) - 1), branches=True)
+        weights = {each["name"]: each["weight"] for each in last.get("masked", {}).get("entries", ())}
+        shown = records.decode(self._state.record(0))["metrics"]
+        self._head(plan, pending.samples, shown, repeats=pending.plan_id, **_logged(pending.metrics, weights))
 
         def again(part: int) -> bytes:
             old = records.decode(self._state.record(part), branches=True)
+            if "masked" in old:
+                masked = pooled_metrics.masked(pending.metrics, weights, plan, self._me, seeds.each)
+                return records.encode("ClientMetrics", {**old, "planId": plan["planId"], "masked": masked})
             new = _stored_masks.masked_again(old, stored, plan, manifest, seeds)
             return records.encode("ClientUpdate", new)
 
@@ -86,6 +95,7 @@ class UpdateWriter:
         if _pair_masks.is_asked(plan):
             masks = _stored_masks.describe(announcement, protected._pairs, self._topics.records,
                                            plan["planId"])
+        if protected._pairs.each:
             self.pairs.spend(announcement)
         self._state.prepare(announcement, head["samples"], metrics,
                             records if masks else map(protected.sealed, records), left_out, more, evaluates,
@@ -112,14 +122,47 @@ class UpdateWriter:
         """Writes the answer to an evaluation round."""
         metrics = self._protector._permitted(metrics, evaluates=True)
         samples = max(1, int(metrics.get("heldOutSamples", self._state.samples)))
-        self._write_without_values(announcement, samples, metrics, [], evaluates=True)
+        pooled = self._pooled(announcement, samples, metrics)
+        head = self._head(announcement["plan"], samples, pooled.shown if pooled else metrics,
+                          **_logged(metrics, pooled.weights if pooled else {}))
+        protected, only = self._protected(announcement, head), dict(head, part=0, parts=1)
+        encode = self._metrics_part(announcement, metrics, pooled, protected)
+        records = self._topics.records
+        record = encode(only) if encode else records.encode("ClientUpdate", dict(only, segments=[]))
+        self._keep(announcement, head, metrics, protected, [record], {}, evaluates=True)
 
-    def _write_without_values(self, announcement: Fields, samples: int, metrics: dict[str, float],
-                              entries: list[Fields], evaluates: bool = False) -> None:
-        head = self._head(announcement["plan"], samples, metrics)
+    def _write_request(self, announcement: Fields, entries: list[Fields]) -> None:
+        """Writes an update without values, which asks for other segments."""
+        head = self._head(announcement["plan"], self._state.samples, {})
         record = self._topics.records.encode("ClientUpdate", dict(head, part=0, parts=1, segments=entries))
-        self._keep(announcement, head, metrics, self._protected(announcement, head), [record], {},
-                   evaluates=evaluates)
+        self._keep(announcement, head, {}, self._protected(announcement, head), [record], {})
+
+    def _pooled(self, announcement: Fields, samples: int, metrics: dict[str, float]) -> PooledMetrics | None:
+        """Returns None if the site sends all its metrics openly."""
+        plan, floor, warn = announcement["plan"], self._protector._floor, self._protector._warn_once
+        if not isinstance(floor, SharedFloor) or kind_of(plan) != "masked":
+            return None
+        shown, weights = pooled_metrics.pooled(metrics, plan, samples, floor.shows_own, warn)
+        scores = [name for name, weight in weights.items() if weight and pooled_metrics.is_score(name, plan)]
+        if len(plan["cohort"]) < _pair_masks.FEWEST_SITES and _pair_masks.is_between_sites(plan):
+            withheld, why = list(weights), "fewer than three sites are asked for them"
+        elif _shortening.METRIC in metrics:
+            withheld, why = list(weights), "it has already answered for that model with other sites"
+        else:
+            withheld = scores if scores and not self._cohorts.claim_scores(announcement) else []
+            why = "it has already scored that model with other sites, and two sums would differ by theirs"
+        if any(weights[name] for name in withheld):
+            warn(f"This site leaves its metrics or scores out of a round if {why}")
+        return PooledMetrics(shown, {name: weights[name] for name in weights if name not in withheld})
+
+    def _metrics_part(self, announcement: Fields, metrics: dict[str, float], pooled: PooledMetrics | None,
+                      protected: ProtectedUpdate) -> Callable[[Fields], bytes] | None:
+        """Returns what encodes the part with the masked metrics, if the update needs one."""
+        masked = pooled_metrics.masked(metrics, pooled.weights, announcement["plan"], self._me,
+                                       protected.seeds) if pooled else None
+        if masked is None:
+            return None
+        return lambda head: self._topics.records.encode("ClientMetrics", {**head, "masked": masked})
 
     def write_sum(self, announcement: Fields, manifest: Fields, runs: Runs, metrics: dict[str, float],
                   header: bytes = b"") -> None:
@@ -159,7 +202,7 @@ class UpdateWriter:
         upload = self._uploads.choose(announcement, plan, encoder.manifest, tensors, pending)
         if upload.is_request:
             self._protector._require_rows(self._state.samples)
-            self._write_without_values(announcement, self._state.samples, {}, upload.entries)
+            self._write_request(announcement, upload.entries)
             return None
         metrics = self._protector.release(plan, self._state.samples, dict(trained.metrics))
         # A round may have trained on fewer than were checked in, which bound what counts.
@@ -185,7 +228,9 @@ class UpdateWriter:
             if run:
                 state = run.after_encoding(outbox.segments, encoder, trained.new)
                 self._method_store.stage(run.method, announcement, state)
-            update = self._head(plan, samples, slow_link.with_rates(metrics, plan, rates),
+            pooled = None if _is_exact(encoder.manifest) else self._pooled(announcement, samples, metrics)
+            shown = slow_link.with_rates(pooled.shown if pooled else metrics, plan, rates)
+            update = self._head(plan, samples, shown, **_logged(metrics, pooled.weights if pooled else {}),
                                 values=sum(segment["length"] for segment in encoder.segments),
                                 encoding=plan["encoding"].get("preset"), noise=plan["training"]["noise"])
             protected = self._protected(announcement, update)
@@ -193,9 +238,16 @@ class UpdateWriter:
             outbox.protect(protected, received)
             records = each_record(update, outbox.segments,
                                   lambda part: self._topics.records.encode("ClientUpdate", part),
-                                  MOST_BYTES - protected.overhead, upload.entries)
+                                  MOST_BYTES - protected.overhead, upload.entries,
+                                  self._metrics_part(announcement, metrics, pooled, protected))
             self._keep(announcement, update, metrics, protected, records, outbox.kept, more)
         return protected.clipped
+
+
+def _logged(metrics: Mapping[str, float], weights: Mapping[str, int]) -> Fields:
+    """The site's log has the masked metrics as they were before masking."""
+    masked = {name: metrics[name] for name, weight in weights.items() if weight}
+    return {"maskedMetrics": masked} if masked else {}
 
 
 def _is_exact(manifest: Fields) -> bool:

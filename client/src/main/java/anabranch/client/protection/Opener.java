@@ -10,11 +10,15 @@ import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.lowrank.LowRankSum;
 import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Announcement;
+import anabranch.protocol.message.ClientMetrics;
 import anabranch.protocol.message.ClientUpdate;
+import anabranch.protocol.message.MaskedMetrics;
+import anabranch.protocol.message.MetricSenders;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.message.UploadTerms;
+import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
@@ -22,10 +26,12 @@ import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.Masks;
+import anabranch.protocol.privacy.MetricsWithServers;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.privacy.Positions;
 import anabranch.protocol.privacy.SparseSum;
 import anabranch.protocol.privacy.Tickets;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.BitSet;
 import java.util.HashMap;
@@ -35,6 +41,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.BiFunction;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * One of the parties who together take the masks off a round's sum. It sees public keys alone. Its
@@ -101,7 +109,14 @@ public final class Opener {
     Refused.unless(
         !isExactSum || ExactSum.areValid(asking.sumLengths()),
         "the announcement has no valid lengths for its exact sum");
-    String question = HexFormat.of().formatHex(context) + Tickets.digest(asking.opening()).toHex();
+    Refused.unless(
+        MetricsWithServers.isSound(asking.metricSenders(), asking.opening().size(), fewest),
+        "a metric's sum must be asked for once, and have at least %d contributors",
+        fewest);
+    String question =
+        HexFormat.of().formatHex(context)
+            + Tickets.digest(asking.opening()).toHex()
+            + digestOf(asking.metricSenders());
     Refused.unless(
         answered.getOrDefault(planId, question).equals(question),
         "another sum was already unmasked for this plan, and two would reveal their difference");
@@ -134,10 +149,63 @@ public final class Opener {
             1,
             support,
             List.of());
-    return ProtectedUpdate.sealed(asking.federation(), plan.protection(), head, segments)
+    return parts(
+            head,
+            segments,
+            MetricsWithServers.shares(key, asking.metricSenders(), seeds, plan.planId()))
+        .map(part -> ProtectedUpdate.sealed(asking.federation(), plan.protection(), part))
         .map(key::sign)
         .map(Records::encode)
         .toList();
+  }
+
+  /** Empty without metrics, as in the journals of earlier releases. */
+  private static String digestOf(List<MetricSenders> metrics) {
+    byte[] text =
+        metrics.stream()
+            .map(metric -> metric.name().length() + ":" + metric.name() + metric.updates())
+            .collect(Collectors.joining())
+            .getBytes(StandardCharsets.UTF_8);
+    return metrics.isEmpty() ? "" : Digest.ofContent(text, 0, text.length).toHex();
+  }
+
+  /** The records of an answer before they are sealed. The shares of metrics come last. */
+  private static Stream<byte[]> parts(
+      ClientUpdate head, List<SegmentUpdate> segments, MaskedMetrics metrics) {
+    List<ClientUpdate> parts =
+        segments.isEmpty() && !metrics.entries().isEmpty()
+            ? List.of()
+            : ProtectedUpdate.split(head, segments).toList();
+    if (metrics.entries().isEmpty()) {
+      return parts.stream().map(Records::encode);
+    }
+    int count = parts.size() + 1;
+    ClientMetrics last =
+        new ClientMetrics(
+            head.clientId(),
+            head.session(),
+            head.planId(),
+            head.round(),
+            count - 1,
+            count,
+            head.samples(),
+            head.metrics(),
+            metrics);
+    return Stream.concat(
+        parts.stream()
+            .map(part ->
+                new ClientUpdate(
+                    part.clientId(),
+                    part.session(),
+                    part.planId(),
+                    part.round(),
+                    part.part(),
+                    count,
+                    part.samples(),
+                    part.metrics(),
+                    part.segments()))
+            .map(Records::encode),
+        Stream.of(Records.encode(last)));
   }
 
   private void requireContributors(Announcement asking, byte[] context) {

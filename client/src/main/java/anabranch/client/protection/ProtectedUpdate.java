@@ -124,6 +124,7 @@ public final class ProtectedUpdate {
           head.clientId(),
           protection.clip());
     }
+    byte[] dither = protection.masksWideParameters() ? MaskedParameters.ditherKey(plain) : null;
     Optional<SparseUpdate> sparse = SparseUpdate.of(plan, manifest);
     Optional<EncryptedSlices> slices = EncryptedSlices.of(plan);
     for (SegmentUpdate part : plain) {
@@ -151,7 +152,8 @@ public final class ProtectedUpdate {
         }
         bytes =
             switch (protection.kind()) {
-              case MASKED -> masked(segment, values, received, roundingSeed + segment.index());
+              case MASKED ->
+                  masked(segment, values, received, roundingSeed + segment.index(), dither);
               case ENCRYPTED -> encrypted(segment, values, slice(received, segment));
               case PLAIN, SEALED -> Bytes.ofFloats(values);
             };
@@ -220,7 +222,11 @@ public final class ProtectedUpdate {
   }
 
   private Bytes masked(
-      Segment segment, float[] values, Map<Integer, float[]> received, long roundingSeed) {
+      Segment segment,
+      float[] values,
+      Map<Integer, float[]> received,
+      long roundingSeed,
+      byte[] dither) {
     Optional<MaskedBuffers> wide = MaskedBuffers.of(plan, manifest, segment);
     if (wide.isPresent()) {
       return wide.get().encode(values, slice(received, segment), weight(), seeds, plan.planId());
@@ -229,7 +235,7 @@ public final class ProtectedUpdate {
     Optional<MaskedParameters> parameters = MaskedParameters.of(plan, segment);
     if (parameters.isPresent()) {
       single.requireRange(segment, values, parameters.get().maxExponent());
-      return parameters.get().encode(values, weight(), seeds, plan.planId());
+      return parameters.get().encode(values, weight(), dither, seeds, plan.planId());
     }
     long[] numbers = single.forMasking(segment, values, roundingSeed);
     new Masks(protection.bits()).mask(numbers, seeds, plan.planId(), segment.index());
@@ -257,23 +263,22 @@ public final class ProtectedUpdate {
           .map(Records::encode)
           .iterator();
     }
-    return sealed(federation, protection, head, segments)
+    return split(head, segments)
+        .map(part -> sealed(federation, protection, Records.encode(part)))
         .map(part -> Records.encode(new Envelope(part, ticket.maskKey(), ticket.signature())))
         .iterator();
   }
 
-  /** The parts of an update, or of an opener's answer, each sealed for the job. */
-  static Stream<Bytes> sealed(
-      String federation,
-      Protection protection,
-      ClientUpdate head,
-      Collection<SegmentUpdate> segments) {
+  /** The parts of an update, or of an opener's answer, each with room for its envelope. */
+  static Stream<ClientUpdate> split(ClientUpdate head, Collection<SegmentUpdate> segments) {
     return StreamSupport.stream(
-            UpdateParts.split(head, segments, Records.MAX_BYTES - Envelope.OVERHEAD_BYTES)
-                .spliterator(),
-            false)
-        .map(part ->
-            ExchangeKey.seal(
-                protection.jobKey(), Envelope.purpose(federation), Records.encode(part)));
+        UpdateParts.split(head, segments, Records.MAX_BYTES - Envelope.OVERHEAD_BYTES)
+            .spliterator(),
+        false);
+  }
+
+  /** Seals a part for the job. */
+  static Bytes sealed(String federation, Protection protection, byte[] part) {
+    return ExchangeKey.seal(protection.jobKey(), Envelope.purpose(federation), part);
   }
 }

@@ -85,6 +85,7 @@ final class OwnSession {
         announcement.opening(),
         announcement.sumLengths(),
         announcement.maskKeys(),
+        announcement.metricSenders(),
         announcement.status());
   }
 

@@ -99,6 +99,7 @@ class ExactSumAnswerTest {
         tickets,
         lengths,
         null,
+        List.of(),
         null);
   }
 

@@ -11,6 +11,7 @@ import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Assignment;
 import anabranch.protocol.message.Envelope;
+import anabranch.protocol.message.MetricSenders;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Ticket;
@@ -62,10 +63,16 @@ class ReopenedPlanTest {
   }
 
   private List<byte[]> answer(Plan plan) {
-    List<Ticket> tickets =
-        plan.cohort().stream()
-            .map(id -> new Ticket(id, ExchangeKey.generate().publicKey(), Bytes.EMPTY))
-            .toList();
+    return answer(plan, tickets(), List.of());
+  }
+
+  private List<Ticket> tickets() {
+    return first.cohort().stream()
+        .map(id -> new Ticket(id, ExchangeKey.generate().publicKey(), Bytes.EMPTY))
+        .toList();
+  }
+
+  private List<byte[]> answer(Plan plan, List<Ticket> tickets, List<MetricSenders> metrics) {
     return opener.answer(
         new Announcement(
             "f",
@@ -81,6 +88,7 @@ class ReopenedPlanTest {
             tickets,
             List.of(),
             null,
+            metrics,
             null),
         MANIFEST);
   }
@@ -97,6 +105,24 @@ class ReopenedPlanTest {
     assertThat(Records.decodeClientUpdate(part).segments())
         .extracting(SegmentUpdate::segment)
         .isEqualTo(named.stream().boxed().toList());
+  }
+
+  @Test
+  void aMetricIsUnmaskedOnceAndOnlyForThreeSenders() {
+    List<Ticket> tickets = tickets();
+    MetricSenders all = new MetricSenders("loss", List.of(0, 1, 2));
+    for (List<Integer> few : List.of(List.of(0, 1), List.of(0, 1, 1), List.of(0, 1, 3))) {
+      assertThatThrownBy(() -> answer(first, tickets, List.of(new MetricSenders("loss", few))))
+          .hasMessageContaining("at least 3 contributors");
+    }
+    assertThatThrownBy(() -> answer(first, tickets, List.of(all, all)))
+        .hasMessageContaining("once");
+
+    assertThat(answer(first, tickets, List.of(all))).hasSize(2);
+
+    assertThatThrownBy(
+            () -> answer(first, tickets, List.of(new MetricSenders("auc", all.updates()))))
+        .hasMessageContaining("another sum was already unmasked");
   }
 
   @Test

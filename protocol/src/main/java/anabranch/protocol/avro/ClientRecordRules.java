@@ -2,9 +2,12 @@
 package anabranch.protocol.avro;
 
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientMetrics;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.MaskKey;
+import anabranch.protocol.message.MaskedMetric;
 import anabranch.protocol.signature.RecordSignature;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
@@ -25,6 +28,9 @@ final class ClientRecordRules {
    * Control, format and line characters, with which a text could steer the terminal it is read on.
    */
   private static final Pattern INVISIBLE = Pattern.compile("[\\p{Cc}\\p{Cf}\\p{Zl}\\p{Zp}]");
+
+  /** Of the table of masked metrics, and of each one's content. The coordinator keeps them. */
+  private static final int MAX_MASKED_BYTES = 2048;
 
   private ClientRecordRules() {}
 
@@ -67,6 +73,39 @@ final class ClientRecordRules {
    * @throws UnreadableRecordException naming the first field outside its range
    */
   static void check(ClientUpdate update) {
+    checkHead(update);
+    require(
+        update.parts() == 1 || !update.segments().isEmpty(),
+        "there are no segments, but each part of a multi-part update needs one");
+  }
+
+  /**
+   * @throws UnreadableRecordException naming the first field outside its range
+   */
+  static void check(ClientMetrics part) {
+    checkHead(part.asUpdate());
+    require(part.part() == part.parts() - 1, "masked metrics must be the last part of an update");
+    List<MaskedMetric> entries = part.masked().entries();
+    require(
+        entries.size() <= MAX_METRICS
+            && entries.stream().map(MaskedMetric::name).distinct().count() == entries.size(),
+        "expected at most %d masked metrics with different names",
+        MAX_METRICS);
+    require(
+        part.masked().table().length() <= MAX_MASKED_BYTES,
+        "the table of masked metrics is too long");
+    for (MaskedMetric entry : entries) {
+      checkMetric(entry.name(), 0);
+      require(
+          0 <= entry.weight()
+              && entry.weight() <= Integer.MAX_VALUE
+              && entry.content().length() <= MAX_MASKED_BYTES,
+          "the weight or the length of masked metric %s is out of range",
+          entry.name());
+    }
+  }
+
+  private static void checkHead(ClientUpdate update) {
     checkIdentity(update.clientId(), update.session());
     require(update.round() >= 1, "round is %d, expected at least 1", update.round());
     require(
@@ -81,9 +120,6 @@ final class ClientRecordRules {
         update.metrics().size(),
         MAX_METRICS);
     update.metrics().forEach(ClientRecordRules::checkMetric);
-    require(
-        update.parts() == 1 || !update.segments().isEmpty(),
-        "there are no segments, but each part of a multi-part update needs one");
   }
 
   /**

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.avro;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.codec.MalformedUpdateException;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import anabranch.protocol.codec.PackedValues;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.ClientMetrics;
 import anabranch.protocol.message.ClientReceipt;
 import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
@@ -51,6 +53,7 @@ public final class Records {
   static final RecordFormat<ClientReceipt> RECEIPT = format(ClientReceipt.class);
   static final RecordFormat<Envelope> ENVELOPE = format(Envelope.class);
   static final RecordFormat<ClientSkip> SKIP = format(ClientSkip.class);
+  static final RecordFormat<ClientMetrics> METRICS = format(ClientMetrics.class);
 
   private Records() {}
 
@@ -226,6 +229,33 @@ public final class Records {
       ClientSkip skip = SKIP.decode(bytes);
       ClientRecordRules.checkIdentity(skip.clientId(), skip.session());
       return Optional.of(skip);
+    } catch (UnreadableRecordException e) {
+      throw new MalformedUpdateException(Reason.UNREADABLE, e.getMessage());
+    }
+  }
+
+  /** Encodes the part of an update that has its masked metrics. */
+  @Internal
+  public static byte[] encode(ClientMetrics record) {
+    return METRICS.encode(record);
+  }
+
+  /**
+   * Decodes the content of an envelope if it has masked metrics.
+   *
+   * @throws MalformedUpdateException if it has that schema but is not valid
+   */
+  @Internal
+  public static Optional<ClientMetrics> decodeIfClientMetrics(byte[] bytes)
+      throws MalformedUpdateException {
+    if (!METRICS.matches(bytes)) {
+      return Optional.empty();
+    }
+    try {
+      ClientMetrics part =
+          METRICS.decode(bytes, 0, bytes.length, 2 * ClientRecordRules.MAX_METRICS);
+      ClientRecordRules.check(part);
+      return Optional.of(part);
     } catch (UnreadableRecordException e) {
       throw new MalformedUpdateException(Reason.UNREADABLE, e.getMessage());
     }

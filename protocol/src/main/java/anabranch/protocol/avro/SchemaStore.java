@@ -32,7 +32,8 @@ final class SchemaStore {
           "ControlRecord",
           "ClientReceipt",
           "Envelope",
-          "ClientSkip");
+          "ClientSkip",
+          "ClientMetrics");
 
   private static final Set<Long> BASELINE =
       lines("baseline")

@@ -27,6 +27,7 @@ import java.util.stream.IntStream;
  * @param sumLengths while an exact sum is being unmasked, the number of words for each prime
  * @param maskKeys null unless sites mask among themselves. Then it has the key of each site that
  *     the open plan asks for values, by client id
+ * @param metricSenders while a sum is being unmasked, the masked metrics to unmask with it
  * @param status {@code stateReason} for programs
  */
 public record Announcement(
@@ -43,6 +44,7 @@ public record Announcement(
     List<Ticket> opening,
     List<Integer> sumLengths,
     List<Ticket> maskKeys,
+    List<MetricSenders> metricSenders,
     @InKafkaHeader RunStatus status) {
 
   /** Announcements lie under {@code announcement/<sequence mod RING>}. */
@@ -90,12 +92,14 @@ public record Announcement(
         List.of(),
         List.of(),
         null,
+        List.of(),
         null);
   }
 
   public Announcement {
     status = status == null ? OlderTexts.status(stateReason) : status;
     maskKeys = maskKeys == null ? null : List.copyOf(maskKeys);
+    metricSenders = List.copyOf(metricSenders);
     sumLengths = List.copyOf(sumLengths);
     opening = List.copyOf(opening);
     blocks = List.copyOf(blocks);
@@ -132,6 +136,7 @@ public record Announcement(
         opening,
         sumLengths,
         maskKeys,
+        metricSenders,
         newStatus);
   }
 
@@ -151,6 +156,7 @@ public record Announcement(
         opening,
         sumLengths,
         maskKeys,
+        metricSenders,
         status);
   }
 
@@ -171,6 +177,7 @@ public record Announcement(
         opening,
         sumLengths,
         maskKeys,
+        metricSenders,
         status);
   }
 
@@ -190,6 +197,7 @@ public record Announcement(
         opening,
         sumLengths,
         maskKeys,
+        metricSenders,
         status);
   }
 }

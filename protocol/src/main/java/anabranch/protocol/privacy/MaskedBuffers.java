@@ -309,11 +309,12 @@ public final class MaskedBuffers {
     Arrays.fill(mean, Double.NaN);
     int[] next = starts.clone();
     for (Piece piece : pieces) {
-      Residues residues = new Residues(piece.words);
+      Residues residues = new Residues(WORDS.subList(0, piece.words));
       BigInteger limit = BigInteger.ONE.shiftLeft(capacity(piece.words));
       int shift = terms.unitExponent(piece.words) - ExactFloats.UNIT_EXPONENT;
       for (int i = piece.from; i < piece.from + piece.length; i++) {
-        BigInteger change = residues.combine(sum, next, i - piece.from);
+        int element = i - piece.from;
+        BigInteger change = residues.combine(word -> sum[next[word] + element]);
         if (change.signum() == 0) {
           continue;
         }
@@ -339,33 +340,5 @@ public final class MaskedBuffers {
 
   private static BigInteger prime(int word) {
     return BigInteger.valueOf(WORDS.get(word).prime());
-  }
-
-  /** Recovers a signed integer from its residues, by the Chinese remainder theorem. */
-  private static final class Residues {
-    private final BigInteger modulus;
-    private final BigInteger[] basis;
-
-    Residues(int words) {
-      modulus =
-          IntStream.range(0, words)
-              .mapToObj(MaskedBuffers::prime)
-              .reduce(BigInteger.ONE, BigInteger::multiply);
-      basis = new BigInteger[words];
-      for (int word = 0; word < words; word++) {
-        BigInteger others = modulus.divide(prime(word));
-        basis[word] = others.multiply(others.modInverse(prime(word)));
-      }
-    }
-
-    BigInteger combine(long[] sum, int[] runs, int element) {
-      BigInteger number = BigInteger.ZERO;
-      for (int word = 0; word < basis.length; word++) {
-        long residue = sum[runs[word] + element] % WORDS.get(word).prime();
-        number = number.add(basis[word].multiply(BigInteger.valueOf(residue)));
-      }
-      number = number.mod(modulus);
-      return number.shiftLeft(1).compareTo(modulus) > 0 ? number.subtract(modulus) : number;
-    }
   }
 }

@@ -4,8 +4,8 @@ package anabranch.protocol.privacy;
 import anabranch.protocol.Bytes;
 import anabranch.protocol.Internal;
 import anabranch.protocol.codec.Hidden;
+import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.message.Plan;
-import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import java.util.Arrays;
@@ -92,12 +92,24 @@ public final class MaskedParameters {
     return maxExponent;
   }
 
+  /**
+   * Returns the key of an update's dither. It follows from the site's own values, so results stay
+   * reproducible, and from all of them, so that it cannot be guessed for a short segment.
+   */
+  public static byte[] ditherKey(List<SegmentUpdate> plain) {
+    byte[] key = new byte[KeyStream.KEY_BYTES];
+    for (SegmentUpdate part : plain) {
+      key = KeyStream.hmac(key, part.values().toArray());
+    }
+    return key;
+  }
+
   /** Encodes and masks a site's changes, which must be within the range. */
-  public Bytes encode(float[] changes, long weight, List<byte[]> seeds, long planId) {
+  public Bytes encode(
+      float[] changes, long weight, byte[] ditherKey, List<byte[]> seeds, long planId) {
     // Without the dither, the low digits of a sum would show the changes that are far smaller
-    // than the others. It follows from the site's own values, so results stay reproducible.
-    Bytes own = Bytes.ofFloats(changes);
-    KeyStream dither = new KeyStream(Digest.ofContent(own.array(), 0, own.length()).toBytes());
+    // than the others.
+    KeyStream dither = new KeyStream(KeyStream.derive(ditherKey, "dither", segment.index()));
     double factor = (double) weight / totalWeight * scale;
     double[] units = new double[changes.length];
     for (int i = 0; i < units.length; i++) {

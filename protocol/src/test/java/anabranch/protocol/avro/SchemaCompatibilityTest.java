@@ -17,6 +17,7 @@ import org.apache.avro.SchemaCompatibility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Compares the schemas with the frozen copies of every release in src/test/resources/releases. */
 class SchemaCompatibilityTest {
@@ -39,6 +40,7 @@ class SchemaCompatibilityTest {
 
   @ParameterizedTest
   @FieldSource("RECORDS")
+  @ValueSource(strings = "ClientMetrics")
   void everyReleasedVersionReadsAndIsReadByTheCurrentOne(String record) throws IOException {
     Schema current = STORE.current(record);
 

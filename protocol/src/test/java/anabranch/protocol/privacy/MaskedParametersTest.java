@@ -38,7 +38,8 @@ class MaskedParametersTest {
     MaskedParameters encoding = encoding(length);
     long[][] sum = encoding.newSum(length);
     for (int site = 0; site < changes.length; site++) {
-      Bytes payload = encoding.encode(changes[site], WEIGHTS[site], List.of(), 1);
+      Bytes payload =
+          encoding.encode(changes[site], WEIGHTS[site], new byte[] {(byte) site}, List.of(), 1);
       encoding.addUpdate(sum, payload, all(length), 1);
     }
     return Arrays.stream(encoding.open(sum).orElseThrow()).map(total -> total / TOTAL).toArray();
@@ -80,8 +81,9 @@ class MaskedParametersTest {
   void anUpdateThatIsTakenBackLeavesNoTraceAndAMaskThatStaysIsNoticed() {
     MaskedParameters encoding = encoding(3);
     long[][] sum = encoding.newSum(3);
-    encoding.addUpdate(sum, encoding.encode(new float[] {1, 0, -2}, 5, List.of(), 1), all(3), 1);
-    Bytes masked = encoding.encode(new float[] {3, 4, 5}, 5, List.of(new byte[32]), 1);
+    encoding.addUpdate(
+        sum, encoding.encode(new float[] {1, 0, -2}, 5, new byte[1], List.of(), 1), all(3), 1);
+    Bytes masked = encoding.encode(new float[] {3, 4, 5}, 5, new byte[1], List.of(new byte[32]), 1);
     encoding.addUpdate(sum, masked, all(3), 1);
     assertThat(encoding.open(sum)).isEmpty();
     encoding.addUpdate(sum, masked, all(3), -1);

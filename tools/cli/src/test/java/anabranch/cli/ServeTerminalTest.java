@@ -132,6 +132,7 @@ class ServeTerminalTest {
         opening,
         List.of(),
         null,
+        List.of(),
         null);
   }
 }

@@ -207,6 +207,7 @@ class MaskedRoundsITCase {
             tickets,
             List.of(),
             null,
+            List.of(),
             null);
     assertThatThrownBy(() -> opener(opener).answer(lie, manifest))
         .isInstanceOf(Refused.class)
@@ -268,6 +269,7 @@ class MaskedRoundsITCase {
             first.opening().subList(1, CLIENTS),
             List.of(),
             null,
+            List.of(),
             null);
     answer(1, forgotten);
     answer(2, forgotten);

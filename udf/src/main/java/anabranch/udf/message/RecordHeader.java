@@ -10,6 +10,7 @@ import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.CommitProof;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.GramMatrix;
+import anabranch.protocol.message.MaskedMetrics;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.message.StageDecision;
@@ -81,6 +82,7 @@ public sealed interface RecordHeader {
    * @param ticket of a masked update; else null
    * @param tensors what its client has trained, if this part says so; else null
    * @param zeros its segments of frozen blocks whose deltas are all 0; null if there are none
+   * @param maskedMetrics if this part has them; else null
    */
   record Update(
       RecordId id,
@@ -104,7 +106,8 @@ public sealed interface RecordHeader {
       Bytes prefix,
       Ticket ticket,
       TensorList tensors,
-      int[] zeros)
+      int[] zeros,
+      MaskedMetrics maskedMetrics)
       implements FromClient {
 
     /** A part without a tensor list. */
@@ -150,6 +153,7 @@ public sealed interface RecordHeader {
           squaredBufferNorm,
           prefix,
           ticket,
+          null,
           null,
           null);
     }

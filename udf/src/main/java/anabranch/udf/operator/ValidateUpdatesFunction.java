@@ -18,7 +18,6 @@ import anabranch.protocol.codec.Transformation;
 import anabranch.protocol.message.ClientSkip;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.TensorList;
-import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.FrozenBlocks;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -147,7 +146,7 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
       UpdateReader.Opened opened = reader.read(record.value());
       update = opened.update();
       List<SegmentUpdate> parts = new ArrayList<>(TensorList.segmentsOf(update));
-      RecordHeader.Update header = check(record, update, reader.ticket(opened), parts);
+      RecordHeader.Update header = check(record, opened, parts);
       long unpacked = parts.stream().mapToLong(part -> part.values().length()).sum();
       payloads.remember(record.id(), (int) Math.max(record.size(), unpacked), parts);
       return header;
@@ -172,8 +171,9 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
    * @param parts the update's segments; packed ones may be replaced by their values
    */
   private RecordHeader.Update check(
-      ConsumedRecord record, ClientUpdate update, Ticket ticket, List<SegmentUpdate> parts)
+      ConsumedRecord record, UpdateReader.Opened opened, List<SegmentUpdate> parts)
       throws MalformedUpdateException {
+    ClientUpdate update = opened.update();
     BitSet seen = new BitSet();
     BitSet zeros = new BitSet();
     long payloadBytes = 0;
@@ -254,9 +254,10 @@ public final class ValidateUpdatesFunction extends ProcessFunction<ConsumedRecor
         squaredNorm,
         squaredBufferNorm,
         record.prefix(),
-        ticket,
+        reader.ticket(opened),
         TensorList.in(update, manifest),
-        zeros.isEmpty() ? null : zeros.stream().toArray());
+        zeros.isEmpty() ? null : zeros.stream().toArray(),
+        opened.masked());
   }
 
   /** Otherwise updates wait in the cache, which holds many more of them packed. */

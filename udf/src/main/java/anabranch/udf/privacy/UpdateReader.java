@@ -13,8 +13,10 @@ import anabranch.protocol.codec.Seeded;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.codec.SplitMix64;
 import anabranch.protocol.lowrank.SharedLowRank;
+import anabranch.protocol.message.ClientMetrics;
 import anabranch.protocol.message.ClientUpdate;
 import anabranch.protocol.message.Envelope;
+import anabranch.protocol.message.MaskedMetrics;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.Digest;
@@ -67,8 +69,9 @@ public final class UpdateReader {
 
   /**
    * @param envelope in which it came, or null
+   * @param masked its masked metrics, or null if another part has them or there are none
    */
-  public record Opened(ClientUpdate update, Envelope envelope) {}
+  public record Opened(ClientUpdate update, Envelope envelope, MaskedMetrics masked) {}
 
   private static final byte[] OF_OPENERS = OpenerKey.RECORD_KEY.getBytes(StandardCharsets.US_ASCII);
 
@@ -108,7 +111,7 @@ public final class UpdateReader {
   /** Reads the value of a record of the updates topic. */
   public Opened read(byte[] value) throws MalformedUpdateException {
     if (key == null) {
-      return new Opened(Records.decodeClientUpdate(value, manifest), null);
+      return new Opened(Records.decodeClientUpdate(value, manifest), null, null);
     }
     Envelope envelope = Records.decodeEnvelope(value);
     byte[] record =
@@ -117,7 +120,13 @@ public final class UpdateReader {
                 new MalformedUpdateException(
                     Reason.NOT_OPENABLE,
                     "not sealed for this federation and the key " + protection.jobKey()));
-    return new Opened(Records.decodeClientUpdate(record, manifest), envelope);
+    Optional<ClientMetrics> metrics =
+        protection.kind() == Protection.Kind.MASKED
+            ? Records.decodeIfClientMetrics(record)
+            : Optional.empty();
+    return metrics.isPresent()
+        ? new Opened(metrics.get().asUpdate(), envelope, metrics.get().masked())
+        : new Opened(Records.decodeClientUpdate(record, manifest), envelope, null);
   }
 
   /**

@@ -241,7 +241,7 @@ final class Admission {
               + " at most that many, or raise that limit",
           most.cappedBy(),
           most.value());
-    } else if (update.parts() > manifest.segments().size()) {
+    } else if (update.parts() > mostParts()) {
       refusals.reject(
           update,
           Rejection.TOO_MANY_PARTS,
@@ -293,6 +293,11 @@ final class Admission {
     } else {
       take(update, client, round);
     }
+  }
+
+  /** Masked metrics are a part of their own. */
+  private int mostParts() {
+    return manifest.segments().size() + (policy.privacy().kind() == Protection.Kind.MASKED ? 1 : 0);
   }
 
   /** The first segment that is not wanted, or -1. */

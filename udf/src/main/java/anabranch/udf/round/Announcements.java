@@ -43,6 +43,7 @@ final class Announcements {
         state.features.masking().tickets(),
         state.features.masking().sumLengths(),
         state.features.betweenSites().announced(),
+        state.features.masking().metricSenders(),
         state.control.status(
             code,
             isWaiting ? state.registry.trainers() : 0,

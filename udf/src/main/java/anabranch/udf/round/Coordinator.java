@@ -504,6 +504,7 @@ public final class Coordinator {
     Phase before = state.rounds.phase();
     boolean halts = before == Phase.FINISHED || halt.halts(now);
     if (evaluations.openIfDue(now)) {
+      state.features.betweenSites().onOpen(state.rounds.open());
       return true;
     }
     if (halts || state.backoff.until() > now) {
@@ -528,13 +529,7 @@ public final class Coordinator {
 
   private void close(long now) {
     new MissedDeadlines(policy, state).addNotices(state.rounds.open(), now);
-    if (state.rounds.open().plan().evaluates()) {
-      // However it ends, it is no failure of the run.
-      Closed closed = closing.closeEvaluation(now);
-      backoff.begin(now);
-      open(now);
-      announcer.announce(closed);
-    } else if (closing.reopen(now)) {
+    if (!state.rounds.open().plan().evaluates() && closing.reopen(now)) {
       announcer.announce(null);
     } else if (!closing.defer(now) || waiting().orElseThrow().isComplete()) {
       end(now);
@@ -555,6 +550,14 @@ public final class Coordinator {
   }
 
   private void end(long now) {
+    if (state.rounds.open().plan().evaluates()) {
+      // However it ends, it is no failure of the run.
+      Closed evaluated = closing.closeEvaluation(now);
+      backoff.begin(now);
+      open(now);
+      announcer.announce(evaluated);
+      return;
+    }
     Closed closed = closing.close(now);
     if (closed.report().outcome() == RoundOutcome.COMPLETED) {
       backoff.forgetFailures();

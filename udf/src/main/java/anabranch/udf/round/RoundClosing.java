@@ -16,8 +16,10 @@ import anabranch.protocol.message.RoundReport.Cohort;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.MetricSum;
 import anabranch.udf.round.feature.DeferringFeature;
 import anabranch.udf.round.feature.DifferentialPrivacy;
+import anabranch.udf.round.feature.MetricPooling;
 import anabranch.udf.round.feature.ProtectedRanges;
 import anabranch.udf.round.feature.RoundFeature;
 import anabranch.udf.round.feature.RoundVersions;
@@ -112,7 +114,7 @@ final class RoundClosing {
   /** Lets a feature make the open round wait, and returns whether one does. */
   boolean defer(long now) {
     OpenRound round = state.rounds.open();
-    if (round.completed() < policy.round().quorum()) {
+    if (round.completed() < round.quorum(policy.round().quorum())) {
       return false;
     }
     Optional<DeferringFeature> waiting = state.features.defer(round, now);
@@ -156,9 +158,11 @@ final class RoundClosing {
 
     Contributions contributions = Contributions.NONE;
     List<Integer> published = List.of();
+    Map<String, MetricSum> sums = success ? state.features.metrics().sums(round) : Map.of();
     if (success) {
       contributions =
-          Contributions.of(endings.folded(), plan, manifest, policy.similarity(), heldOutRows());
+          Contributions.of(
+              endings.folded(), plan, manifest, policy.similarity(), heldOutRows(), sums);
       published = commit(round, mixing, contributions, now);
     } else {
       round.segments().stream().forEach(state.model.orders()::discard);
@@ -174,6 +178,7 @@ final class RoundClosing {
             failure.map(RoundFeature.Failure::note).orElse(""),
             shortStep,
             advice,
+            success ? MetricPooling.note(round, sums) : "",
             best.warning(plan, contributions),
             alarms(contributions));
     return new Closed(
@@ -295,6 +300,8 @@ final class RoundClosing {
     boolean byQuota = state.isRoundDue(policy);
     RoundOutcome outcome = outcome(round, round.completed());
     boolean success = outcome == RoundOutcome.EVALUATED;
+    Optional<RoundFeature.Failure> unopened = state.features.masking().beforeClose(round, success);
+    Map<String, MetricSum> sums = success ? state.features.metrics().sums(round) : Map.of();
     Deliveries deliveries = reporter.deliveries(round);
     reckonWithSilence(round, byQuota);
     EvaluationRounds.boundWeights(round.complete(), policy.round().maxWeightRatio());
@@ -306,7 +313,8 @@ final class RoundClosing {
     Contributions contributions = Contributions.NONE;
     if (success) {
       contributions =
-          Contributions.of(round.submissions(), plan, manifest, /* similarity= */ false);
+          Contributions.of(
+              round.submissions(), plan, manifest, /* similarity= */ false, null, sums);
       best.keepIfBest(round, contributions, now);
       Map<String, Double> metrics = new TreeMap<>(newestMetrics);
       metrics.putAll(contributions.metrics());
@@ -323,6 +331,9 @@ final class RoundClosing {
                 outcome,
                 Notes.join(
                     note,
+                    unopened
+                        .map(RoundFeature.Failure::note)
+                        .orElse(success ? MetricPooling.note(round, sums) : ""),
                     best.warning(plan, contributions),
                     state.notices.close(success ? round.submissions().keySet() : Set.of())),
                 contributions,

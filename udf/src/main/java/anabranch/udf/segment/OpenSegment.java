@@ -21,8 +21,6 @@ import anabranch.protocol.privacy.Ciphers;
 import anabranch.protocol.privacy.EncryptedBuffers;
 import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.ExactSum;
-import anabranch.protocol.privacy.KeyStream;
-import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.Masks;
 import anabranch.udf.aggregation.Bands;
 import anabranch.udf.aggregation.DownlinkEncoder;
@@ -298,12 +296,8 @@ final class OpenSegment {
     return new LowRankSegment(terms().lowRank(), manifest, manifest.segments().get(segment));
   }
 
-  private WideParameterSum wideParameters(int index) {
-    Segment segment = manifest.segments().get(index);
-    return new WideParameterSum(
-        new MaskedParameters(segment, terms().wideParameters()),
-        decoder.transform(terms().transform(), index),
-        segment.length());
+  private WideParameterSum wideParameters(int segment) {
+    return WideParameterSum.of(manifest, manifest.segments().get(segment), terms());
   }
 
   private BandSums bands(long[][] stored) {
@@ -409,7 +403,7 @@ final class OpenSegment {
     }
     if (weight > 0 && !lost) {
       if (order.noise() != null) {
-        perturb(sums.get()[0], order.noise());
+        SumNoise.add(sums.get()[0], order.noise(), terms().unitExponent());
       }
       move(segment, terms(), order, wide == null ? mean(segment, terms(), gathering) : wide);
       requireNumbers(segment);
@@ -433,17 +427,6 @@ final class OpenSegment {
     }
     spoiled = streamed == null && sum.isEmpty();
     forgetContributions();
-  }
-
-  /**
-   * In whole units: rounding commutes with adding them, so the guarantee is that of the Gaussian.
-   */
-  private void perturb(long[] sum, Order.Perturbation noise) {
-    KeyStream stream = new KeyStream(noise.key().toArray());
-    double deviation = Math.scalb(noise.deviation(), -terms().unitExponent());
-    for (int element : noise.positions().elements()) {
-      sum[element] += (long) Math.rint(deviation * stream.nextGaussian());
-    }
   }
 
   /** Where versions travel as changes, the model is what clients hold, and the rest is residual. */

@@ -3,14 +3,24 @@ package anabranch.udf.segment;
 
 import anabranch.protocol.codec.SegmentTransform;
 import anabranch.protocol.codec.SegmentUpdate;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.Positions;
 import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.message.Order;
+import anabranch.udf.message.RoundTerms;
 import java.util.Optional;
 
 /** Adds up a masked parameter segment in the wide encoding. */
 record WideParameterSum(MaskedParameters encoding, SegmentTransform transform, int length) {
+
+  static WideParameterSum of(ModelManifest manifest, Segment segment, RoundTerms terms) {
+    return new WideParameterSum(
+        new MaskedParameters(segment, terms.wideParameters()),
+        SegmentTransform.of(terms.transform(), manifest, segment),
+        segment.length());
+  }
 
   /**
    * Adds the payload of a site or, with a weight of 0, of an unmasking server.

@@ -92,6 +92,7 @@ class CommandAnswerTest {
             List.of(),
             List.of(),
             null,
+            List.of(),
             null);
 
     assertThat(earlier.displayedReason()).isEqualTo(displayed);

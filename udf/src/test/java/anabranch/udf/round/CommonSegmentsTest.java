@@ -90,6 +90,7 @@ class CommonSegmentsTest {
         Bytes.EMPTY,
         new Ticket(client, Bytes.of(client.getBytes(StandardCharsets.UTF_8)), Bytes.EMPTY),
         list,
+        null,
         null);
   }
 

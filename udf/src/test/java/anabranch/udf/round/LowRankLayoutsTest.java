@@ -230,6 +230,7 @@ class LowRankLayoutsTest {
         Bytes.EMPTY,
         new Ticket(sender, Bytes.of(sender.getBytes(StandardCharsets.UTF_8)), Bytes.EMPTY),
         null,
+        null,
         null);
   }
 }

@@ -8,6 +8,7 @@ import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.MaskKey;
+import anabranch.protocol.message.MaskedMetrics;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
@@ -97,6 +98,40 @@ class MasksBetweenSitesTest {
     answer("a");
     assertThat(plane.lastReport().round()).isEqualTo(first.round());
     assertThat(plane.lastReport().note()).contains("a site has restarted");
+  }
+
+  @Test
+  void evaluationHasMaskKeysAndIsReopenedForANewOne() {
+    open(three().evaluation(1, 3), null);
+    SITES.forEach(this::answer);
+    plane.visible();
+    Plan first = plane.plan();
+    assertThat(first.evaluates()).isTrue();
+    assertThat(keys()).containsExactly("a1", "b1", "c1");
+
+    checkIn("c", 2, first.planId());
+
+    assertThat(plane.plan())
+        .isEqualTo(UploadTerms.repeat(first, plane.plan().planId()))
+        .isNotEqualTo(first);
+    assertThat(keys()).containsExactly("a1", "b1", "c2");
+    SITES.forEach(site -> send(site, digest(), Map.of(), 1));
+    assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.EVALUATED);
+  }
+
+  @Test
+  void maskedMetricsOutlastARestartAndOnlyThoseOfThreeSitesReachTheReport() throws IOException {
+    List<MaskedMetrics> sent = MaskedMetricVectors.read().get("three sites").sites();
+    open(three(), null);
+    send("a", digest(), Map.of(), sent.get(0), 1, ALL);
+    send("b", digest(), Map.of(), sent.get(1), 1, ALL);
+    plane.restart(Duration.ofSeconds(5));
+    send("c", digest(), Map.of(), sent.get(2), 1, ALL);
+
+    RoundReport report = plane.lastReport();
+    assertThat(report.metrics()).isEqualTo(Map.of("loss", (2 * 0.5 + 30 * 0.25 + 968 * 4) / 1000));
+    assertThat(report.contributions()).allMatch(site -> site.metrics().isEmpty());
+    assertThat(report.note()).contains("masked values of one, two,");
   }
 
   @Test
@@ -294,6 +329,25 @@ class MasksBetweenSitesTest {
   }
 
   @Test
+  void storedMetricsStayReadable() throws IOException {
+    List<MaskedMetrics> sent = MaskedMetricVectors.read().get("three sites").sites();
+    open(three(), null);
+    answer("a");
+    answer("b");
+    byte[] stored =
+        HexFormat.of()
+            .parseHex(
+                Files.readString(
+                        Path.of("src/test/resources/releases/masked-metrics-1/section.txt"))
+                    .strip());
+    plane.state().features.metrics().read(new DataInputStream(new ByteArrayInputStream(stored)));
+
+    send("c", digest(), Map.of(), sent.get(2), 1, ALL);
+
+    assertThat(plane.lastReport().metrics()).containsOnlyKeys("loss");
+  }
+
+  @Test
   void storedKeysStayReadable() throws IOException {
     Plan first = open(three(), null);
     byte[] stored =
@@ -350,6 +404,16 @@ class MasksBetweenSitesTest {
   /** Sends the first part of an update. */
   private void send(
       String site, Bytes keys, Map<String, Double> metrics, int parts, int... segments) {
+    send(site, keys, metrics, null, parts, segments);
+  }
+
+  private void send(
+      String site,
+      Bytes keys,
+      Map<String, Double> metrics,
+      MaskedMetrics masked,
+      int parts,
+      int... segments) {
     plane.receive(
         new RecordHeader.Update(
             UpdateBuilder.id(offset++),
@@ -373,6 +437,7 @@ class MasksBetweenSitesTest {
             Bytes.EMPTY,
             new Ticket(site, keys, Bytes.EMPTY),
             null,
-            null));
+            null,
+            masked));
   }
 }

@@ -122,6 +122,7 @@ class OpeningDeadlineTest {
         Bytes.EMPTY,
         new Ticket(client, Bytes.of(client.getBytes(StandardCharsets.UTF_8)), Bytes.EMPTY),
         CLIENTS.contains(client) ? PartialFederation.list(plane.plan(), List.of("a")) : null,
+        null,
         null);
   }
 }

@@ -108,8 +108,11 @@ function learning() {
     const last = lastScore(points.map(([version, value]) => ({ value, version, isOfVersion: true })), rollbacks());
     return { name: view.tested.name, points, last, own, gain, legend: `On test data, by model version. ${own.length ? ALONE : ""}` };
   }
+  // Under masks, a round has a metric's mean without the value of any site.
+  const masked = round => Object.fromEntries(Object.entries(round.metrics ?? {}).filter(([each]) => !round.contributions.some(c => has(c, each))));
   // By a third of the updates at least, so that no single one decides.
-  const reported = view.rounds.flatMap(round => round.contributions.length ? round.contributions : round.counted ? [round] : []);
+  const reported = view.rounds.flatMap(round => round.contributions.length
+    ? round.contributions.map(c => ({ metrics: { ...masked(round), ...c.metrics } })) : round.counted ? [round] : []);
   const key = chosenMetric ?? globalThis.runPage?.run?.score?.metric ?? [...MEASURES.keys(), ...latestMetrics().keys()]
     .find(each => !BOOKKEEPING.test(each) && d3.mean(reported, one => has(one, each)) >= 1 / 3) ?? "heldOutAccuracy";
   const name = metricName(key);
@@ -130,7 +133,7 @@ function learning() {
   const partial = [...new Set(rounds.filter(round => round.plan?.partialNetwork).map(round => round.stage))];
   const caveat = partial.length ? ` Points of stage ${partial.join(", ")} describe a partial network, not the model.` : "";
   const legend = !points.length ? `The ${members} have reported no metric yet.`
-    : `Reported by ${members}, by model version. ${gain.length ? ALONE : `Thin lines: individual ${members}.`}${caveat}`;
+    : `Reported by ${members}, by model version. ${gain.length ? ALONE : ofClients(key).length ? `Thin lines: individual ${members}.` : ""}${caveat}`;
   const own = ofClients(gain.length ? alone : key);
   const last = lastScore(rounds.map(round => scoreIn(round, key)), rollbacks());
   return { key, name, points, last, own: own.slice(0, MOST_LINES), gain, legend: [legend, ...omissions(own.length)].join(" ") };

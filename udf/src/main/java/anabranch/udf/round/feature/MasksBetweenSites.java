@@ -77,7 +77,7 @@ public final class MasksBetweenSites implements RoundFeature, StateSection {
       return null;
     }
     RoundView round = context.openRound().get();
-    return round == null || round.plan().evaluates() ? List.of() : tickets();
+    return round == null ? List.of() : tickets();
   }
 
   private List<Ticket> tickets() {
@@ -117,7 +117,6 @@ public final class MasksBetweenSites implements RoundFeature, StateSection {
   /** Whether the round needs a plan with new keys, and all its sites are there to answer one. */
   public boolean needsNewKeys(RoundView round) {
     return isOn
-        && !round.plan().evaluates()
         && round.cohort().stream().anyMatch(site -> isBlocked(site, round))
         && round.cohort().stream()
             .allMatch(site -> context.registry().get(site) != null && allows(site));

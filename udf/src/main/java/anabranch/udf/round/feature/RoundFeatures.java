@@ -18,6 +18,7 @@ public final class RoundFeatures implements RoundFeature {
 
   private final SecureAggregation masking;
   private final MasksBetweenSites betweenSites;
+  private final MetricPooling metrics;
   private final UpdateSelection selection;
   private final DifferentialPrivacy privacy;
   private final Averaging averaging;
@@ -33,6 +34,7 @@ public final class RoundFeatures implements RoundFeature {
   public RoundFeatures(FeatureContext context, StateSections sections) {
     masking = sections.add(new SecureAggregation(context));
     betweenSites = sections.add(new MasksBetweenSites(context));
+    metrics = sections.add(new MetricPooling(context, masking));
     selection = sections.add(new UpdateSelection(context));
     privacy =
         new DifferentialPrivacy(
@@ -91,6 +93,11 @@ public final class RoundFeatures implements RoundFeature {
     return betweenSites;
   }
 
+  @Internal
+  public MetricPooling metrics() {
+    return metrics;
+  }
+
   public UpdateSelection selection() {
     return selection;
   }
@@ -119,7 +126,8 @@ public final class RoundFeatures implements RoundFeature {
   /** Returns the feature that makes a round with its quorum wait, if one does. */
   public Optional<DeferringFeature> defer(RoundView round, long now) {
     for (DeferringFeature feature : deferring) {
-      if (feature.defer(round, now)) {
+      boolean applies = feature == masking || !round.plan().evaluates();
+      if (applies && feature.defer(round, now)) {
         return Optional.of(feature);
       }
     }

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.feature;
 
+import anabranch.protocol.message.MetricSenders;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.Ticket;
 import anabranch.protocol.model.Role;
+import anabranch.protocol.privacy.MetricSum;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.lifecycle.Phase;
 import anabranch.udf.round.lifecycle.RoundView;
@@ -29,6 +31,9 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
 
   /** Not stored: a round is reported in the same step in which it closes. */
   private Map<Long, List<Integer>> answeredByPlan = Map.of();
+
+  /** Not stored either. */
+  private Map<Long, Map<String, MetricSum>> metricSumsByPlan = Map.of();
 
   SecureAggregation(FeatureContext context) {
     this.context = context;
@@ -58,6 +63,16 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
     return unmasking == null ? List.of() : unmasking.sumLengths();
   }
 
+  /** The metrics that the servers are asked to unmask; otherwise empty. */
+  public List<MetricSenders> metricSenders() {
+    return unmasking == null ? List.of() : unmasking.metricSenders();
+  }
+
+  /** The sums of the masked metrics of a round that has just closed. */
+  Map<String, MetricSum> metricSums(Plan plan) {
+    return metricSumsByPlan.getOrDefault(plan.planId(), Map.of());
+  }
+
   /** The servers that answered for a round that has just closed; null if none was asked. */
   public List<Integer> answered(Plan plan) {
     return answeredByPlan.get(plan.planId());
@@ -81,7 +96,9 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
   @Override
   public boolean defer(RoundView round, long now) {
     if (hasServers()) {
-      unmasking = new Unmasking(round, context.manifest());
+      Unmasking asked = new Unmasking(round, context.manifest());
+      // An evaluation has nothing to unmask but metrics.
+      unmasking = round.plan().evaluates() && asked.metricSenders().isEmpty() ? null : asked;
     }
     return unmasking != null;
   }
@@ -124,6 +141,7 @@ public final class SecureAggregation implements DeferringFeature, StateSection {
       return Optional.empty();
     }
     answeredByPlan = Map.of(round.plan().planId(), unmasking.answered());
+    metricSumsByPlan = Map.of(round.plan().planId(), unmasking.metricSums());
     Failure failure =
         unmasking.isOpened() ? null : new Failure(RoundOutcome.NOT_OPENED, unmasking.note());
     end();

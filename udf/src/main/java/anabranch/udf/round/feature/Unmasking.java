@@ -2,6 +2,8 @@
 package anabranch.udf.round.feature;
 
 import anabranch.protocol.lowrank.LowRankSum;
+import anabranch.protocol.message.MaskedMetrics;
+import anabranch.protocol.message.MetricSenders;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Ticket;
@@ -10,13 +12,16 @@ import anabranch.protocol.model.Role;
 import anabranch.protocol.privacy.ExactSum;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.Masks;
+import anabranch.protocol.privacy.MetricSum;
+import anabranch.protocol.privacy.MetricsWithServers;
 import anabranch.protocol.privacy.Tickets;
 import anabranch.udf.message.OrderBook;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.ledger.LedgerBook;
 import anabranch.udf.round.lifecycle.RoundView;
+import anabranch.udf.round.section.StoredValues;
 import anabranch.udf.round.update.Submission;
-import java.io.DataInput;
+import java.io.DataInputStream;
 import java.io.DataOutput;
 import java.io.IOException;
 import java.util.List;
@@ -60,6 +65,17 @@ final class Unmasking {
   /** All updates of an exact sum have the same lengths. */
   List<Integer> sumLengths() {
     return isExactSum ? ExactSum.lengthsIn(round.complete().get(0).metrics()) : List.of();
+  }
+
+  List<MetricSenders> metricSenders() {
+    return MetricsWithServers.senders(MetricPooling.sentIn(round));
+  }
+
+  /** Empty unless enough servers have answered. */
+  Map<String, MetricSum> metricSums() {
+    Map<Integer, MaskedMetrics> shares = new TreeMap<>();
+    answered().forEach(opener -> shares.put(opener, answers.get(opener).maskedMetrics()));
+    return isOpened() ? MetricsWithServers.open(MetricPooling.sentIn(round), shares) : Map.of();
   }
 
   void visible(long now) {
@@ -207,12 +223,22 @@ final class Unmasking {
       out.writeInt(answer.getKey());
       answer.getValue().write(out);
     }
+    for (Submission answer : answers.values()) {
+      StoredValues.writeNullable(MaskedMetrics.class, answer.maskedMetrics(), out);
+    }
   }
 
-  static Unmasking read(RoundView round, ModelManifest manifest, DataInput in) throws IOException {
+  static Unmasking read(RoundView round, ModelManifest manifest, DataInputStream in)
+      throws IOException {
     Unmasking read = new Unmasking(round, manifest);
     for (int left = in.readInt(); left > 0; left--) {
       read.answers.put(in.readInt(), Submission.read(in));
+    }
+    for (Submission answer : read.answers.values()) {
+      // The state of earlier releases ends before these.
+      if (in.available() > 0) {
+        answer.addMaskedMetrics(StoredValues.readNullable(MaskedMetrics.class, in));
+      }
     }
     return read;
   }

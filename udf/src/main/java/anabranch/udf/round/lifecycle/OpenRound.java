@@ -267,6 +267,7 @@ public final class OpenRound implements RoundView {
     return cohort.contains(clientId);
   }
 
+  @Override
   public TreeMap<String, Submission> submissions() {
     return submissions;
   }

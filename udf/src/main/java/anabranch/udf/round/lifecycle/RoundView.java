@@ -30,6 +30,9 @@ public interface RoundView {
 
   TransformCode transform();
 
+  /** What has arrived of each update, by client id. */
+  SortedMap<String, Submission> submissions();
+
   /** The number of complete updates. */
   int completed();
 

@@ -8,6 +8,7 @@ import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.privacy.MetricSum;
 import anabranch.udf.similarity.SimilarityReport;
 import anabranch.udf.stage.curriculum.MeanNhsic;
 import java.util.ArrayList;
@@ -53,11 +54,12 @@ public record Contributions(
    */
   public static Contributions of(
       SortedMap<String, Submission> folded, Plan plan, ModelManifest manifest, boolean similarity) {
-    return of(folded, plan, manifest, similarity, null);
+    return of(folded, plan, manifest, similarity, null, Map.of());
   }
 
   /**
    * @param heldOut null if held-out scores have the weights of the answers, as in an evaluation
+   * @param masked the sums of the values that are not among the updates' open metrics
    */
   @Internal
   public static Contributions of(
@@ -65,7 +67,8 @@ public record Contributions(
       Plan plan,
       ModelManifest manifest,
       boolean similarity,
-      HeldOutRows heldOut) {
+      HeldOutRows heldOut,
+      Map<String, MetricSum> masked) {
     List<Contribution> each = new ArrayList<>();
     long payloadBytes = 0;
     long denseBytes = 0;
@@ -90,9 +93,9 @@ public record Contributions(
                   : null));
     }
     Map<String, Double> metrics =
-        averages(each, heldOut == null ? Contribution::weight : heldOut.weights(each));
+        averages(each, heldOut == null ? Contribution::weight : heldOut.weights(each), masked);
     metrics.keySet().removeAll(List.of(Lossless.DOWNLOAD_RATE, Lossless.UPLOAD_RATE));
-    MeanNhsic nhsic = MeanNhsic.of(each, plan.training().batchSize());
+    MeanNhsic nhsic = MeanNhsic.of(each, masked, plan.training().batchSize());
     nhsic.replaceIn(metrics);
     if (similarity) {
       SimilarityReport report =
@@ -132,8 +135,11 @@ public record Contributions(
   }
 
   private static Map<String, Double> averages(
-      List<Contribution> contributions, ToLongFunction<Contribution> heldOut) {
+      List<Contribution> contributions,
+      ToLongFunction<Contribution> heldOut,
+      Map<String, MetricSum> masked) {
     TreeMap<String, double[]> sums = new TreeMap<>();
+    masked.forEach((name, sum) -> sums.put(name, new double[] {sum.total(), sum.weight()}));
     for (Contribution contribution : contributions) {
       contribution
           .metrics()

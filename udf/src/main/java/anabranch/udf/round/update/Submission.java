@@ -2,6 +2,7 @@
 package anabranch.udf.round.update;
 
 import anabranch.protocol.Internal;
+import anabranch.protocol.message.MaskedMetrics;
 import anabranch.protocol.message.MissingRecord;
 import anabranch.protocol.message.TensorList;
 import anabranch.protocol.message.Ticket;
@@ -48,6 +49,7 @@ public final class Submission {
   private TensorList tensors;
   private long clientSeed;
   private Map<String, Double> metrics = Map.of();
+  private MaskedMetrics maskedMetrics = MaskedMetrics.NONE;
   private long payloadBytes;
   private long denseBytes;
 
@@ -114,6 +116,9 @@ public final class Submission {
     }
     if (update.part() == 0) {
       metrics = update.metrics();
+    }
+    if (update.maskedMetrics() != null) {
+      addMaskedMetrics(update.maskedMetrics());
     }
     payloadBytes += update.payloadBytes();
     denseBytes += update.denseBytes();
@@ -331,6 +336,17 @@ public final class Submission {
 
   public Map<String, Double> metrics() {
     return metrics;
+  }
+
+  /** {@link #write} does not store them. */
+  @Internal
+  public MaskedMetrics maskedMetrics() {
+    return maskedMetrics;
+  }
+
+  @Internal
+  public void addMaskedMetrics(MaskedMetrics masked) {
+    maskedMetrics = masked;
   }
 
   public long payloadBytes() {

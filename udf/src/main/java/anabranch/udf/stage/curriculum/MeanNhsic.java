@@ -2,6 +2,7 @@
 package anabranch.udf.stage.curriculum;
 
 import anabranch.protocol.message.Contribution;
+import anabranch.protocol.privacy.MetricSum;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalDouble;
@@ -40,19 +41,29 @@ public record MeanNhsic(OptionalDouble x, OptionalDouble y, OptionalDouble batch
    * @param batchSize samples in a batch, as the plan asks for; values of others are left out
    */
   public static MeanNhsic of(List<Contribution> contributions, int batchSize) {
+    return of(contributions, Map.of(), batchSize);
+  }
+
+  /**
+   * @param masked sums of further values, from sites that have left out the incomparable ones
+   */
+  public static MeanNhsic of(
+      List<Contribution> contributions, Map<String, MetricSum> masked, int batchSize) {
     List<Contribution> comparable =
         contributions.stream()
             .filter(contribution -> contribution.metrics().getOrDefault(BATCH, 0.0) == batchSize)
             .toList();
-    OptionalDouble x = mean(comparable, X);
-    OptionalDouble y = mean(comparable, Y);
+    OptionalDouble x = mean(comparable, masked.get(X), X);
+    OptionalDouble y = mean(comparable, masked.get(Y), Y);
     boolean measured = x.isPresent() || y.isPresent();
     return new MeanNhsic(x, y, measured ? OptionalDouble.of(batchSize) : OptionalDouble.empty());
   }
 
-  private static OptionalDouble mean(List<Contribution> contributions, String name) {
-    double sum = 0;
-    double weight = 0;
+  private static OptionalDouble mean(
+      List<Contribution> contributions, MetricSum masked, String name) {
+    boolean counts = masked != null && masked.total() >= 0 && masked.total() <= masked.weight();
+    double sum = counts ? masked.total() : 0;
+    double weight = counts ? masked.weight() : 0;
     for (Contribution contribution : contributions) {
       Double value = contribution.metrics().get(name);
       if (value != null && value >= 0 && value <= 1) {
