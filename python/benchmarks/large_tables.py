@@ -62,7 +62,7 @@ def main() -> None:
     settings = {**settings_of_question({"round.deadline": "1h", "protection.kind": "plain"}),
                 "federation": "tables", "cohort.size": len(KINDS) * len(MILLIONS)}
     with tempfile.TemporaryDirectory() as folder, Jvm(settings) as jvm:
-        publish_totals(None, Invitation("tables", [jvm.brokers]), streams=True)
+        publish_totals(Invitation("tables", [jvm.brokers]), streams=True)
         jvm.submit()
         sites = {file.name: subprocess.Popen([sys.executable, __file__, file, jvm.brokers],
                                              stdout=subprocess.PIPE)

@@ -18,7 +18,6 @@ from anabranch._questions import statistics
 from anabranch._questions.disclosure.limits import NO_LIMITS
 from anabranch._questions.stored import statistics as stored
 from anabranch._questions.totals import spool
-from anabranch._questions.totals.digits import MAX_SITES, Field, Layout
 from anabranch._questions.totals.moments import Moments
 from anabranch._questions.totals.query import Query
 from anabranch._questions.totals.summary import as_frame, frame_for_app, require_all_numbers
@@ -27,16 +26,6 @@ from anabranch._tables import tables
 pd = pytest.importorskip("pandas")
 NUMERIC = {"time": None, "tiny": None, "skewed": (0, 5, 50), "constant": None, "empty": None}
 CATEGORIES = {"ward": ["Süd", "NA", "unused"], "label": [0, 1]}
-
-
-def averaged(layout, sites):
-    """Returns the totals after rounds in which the float32 mean of the sites' changes is added."""
-    means = np.zeros(layout.size, np.float32)
-    while not layout.is_complete(earlier := layout.decode(means)):
-        changes = [layout.encode(len(earlier), site(earlier), place, len(sites))
-                   for place, site in enumerate(sites)]
-        means += np.mean(changes, axis=0, dtype=np.float64).astype(np.float32)
-    return earlier
 
 
 def frame_of(sources, numeric=(), categories=None, limits=NO_LIMITS, **more):
@@ -82,23 +71,6 @@ def test_frames_and_files_give_the_pooled_statistics(seed, tmp_path, monkeypatch
     own[seed - 2].to_csv(tmp_path / "rows.csv")
     sources = own[seed], tmp_path / "rows", tmp_path / "rows.csv"
     assert_equals_pandas(frame_of(sources, NUMERIC, CATEGORIES), pd.concat(own))
-
-
-@pytest.mark.parametrize("sites", [1, 3, 7, 129, MAX_SITES])
-def test_totals_are_exact_for_any_number_of_sites(sites):
-    random, layout = np.random.default_rng(sites), Layout([{"x": Field(40, 200)}])
-    values = [[2**200 - 1, 1 - 2**200, *(int.from_bytes(random.bytes(25), "big", signed=True) >> 5 * shift
-                                         for shift in range(38))] for _ in range(sites)]
-    totals, = averaged(layout, [lambda _, own=own: {"x": own} for own in values])
-    assert totals["x"] == [sum(column) for column in zip(*values, strict=True)]
-
-
-def test_the_digits_sums_do_not_show_how_a_total_is_divided():
-    """With ordinary digits, the second digit would sum to 1 in the first case and to 0 in the other."""
-    layout = Layout([{"x": Field(20_000, 16)}])
-    one, other = (sum(layout.encode(0, {"x": [value] * 20_000}, 0, 3) for value in parts)[MAX_SITES + 1::2]
-                  for parts in ((300, 0, 0), (100, 100, 100)))
-    assert abs(np.mean(one > other) - 0.5) < 0.03
 
 
 @pytest.mark.full

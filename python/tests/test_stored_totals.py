@@ -16,7 +16,7 @@ import pytest
 import anabranch
 from anabranch._commands.run_command import run as run_command
 from anabranch._questions import statistics
-from anabranch._questions.totals.digits import CONTRIBUTORS
+from anabranch._questions.stored.digits import CONTRIBUTORS
 from anabranch._questions.totals.prepared_query import read_query
 from anabranch._questions.totals.sum_log import SumLog
 from anabranch._researcher.results import _barely_masked, result_of

@@ -28,7 +28,7 @@ from anabranch._questions.totals.program import FitError, Program, together
 from anabranch._questions.totals.query import Column, Query
 from anabranch._questions.totals.spool import Spool
 from anabranch._questions.totals.summary import PERCENTILES, QUANTILES, suppressed, without_other_units
-from anabranch._tables.category_column import ABSENT
+from anabranch._tables.cells import ABSENT
 from anabranch._tables.columns import count_indices, read_columns
 from anabranch._tables.prepared_table import PreparedTable, prepared
 
@@ -106,7 +106,7 @@ class Statistics:
                 return (yield from _categorical(column, values, limits))
             _, own = yield from summaries.summaries([_sorted(values, ordered, column.name)], PERCENTILES,
                                                     limits, cuts, column.edges)
-            return {"count": own.count, **_numbers(own), **(own.histogram or {})}
+            return {"count": own.size, **_numbers(own), **(own.histogram or {})}
 
         steps: list[Program[Any]] = [self._other_units(limits, chosen),
                                      summaries.in_batches(map(described, columns), COLUMNS_AT_ONCE)]

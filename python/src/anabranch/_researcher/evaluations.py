@@ -11,11 +11,12 @@ from anabranch._base.documents import Document
 from anabranch._questions import site
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.disclosure.limits import FEWEST_SITES
 from anabranch._questions.evaluations import fitted_models, program
 from anabranch._questions.evaluations.outcomes import Outcomes
 from anabranch._questions.evaluations.report import report
 from anabranch._questions.stored import evaluations as stored
-from anabranch._questions.totals.digits import CONTRIBUTORS, FEWEST_MASKED
+from anabranch._questions.stored.digits import CONTRIBUTORS
 from anabranch._questions.totals.exchange import IS_LAST
 from anabranch._researcher.analyses import stored_sums
 from anabranch._researcher.run import Run
@@ -59,7 +60,7 @@ def _older(run: Run, given: Document | None, last: Document) -> Document:
     sites = {each["clientId"]: metrics_of(each) for each in last["contributions"]}
     result = stored.result_of(totals, sites, run.start_from, model, SCORES)
     if (run.effective_settings["protection.kind"] == "masked"
-            and any(0 < each[CONTRIBUTORS][0] < FEWEST_MASKED for each in totals)):
-        result["notes"].append(f"fewer than {FEWEST_MASKED} sites sent totals, so secure aggregation has not "
+            and any(0 < each[CONTRIBUTORS][0] < FEWEST_SITES for each in totals)):
+        result["notes"].append(f"fewer than {FEWEST_SITES} sites sent totals, so secure aggregation has not "
                                "hidden their values")
     return result

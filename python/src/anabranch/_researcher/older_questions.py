@@ -12,7 +12,7 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
-from anabranch._questions.totals.exchange import ALLOWED, NEEDS_ALL
+from anabranch._questions.totals.exchange import ALLOWED
 from anabranch._questions.totals.prepared_query import read_query
 from anabranch._questions.totals.query import LAYOUT
 from anabranch._researcher.run import Run
@@ -24,7 +24,7 @@ def ask_again(run: Run, submission: Submission, weights_of: Callable[[str], Weig
     """Returns the id of a new run with the same question and settings. weights_of: takes RUN:VERSION"""
     # The server has set the counts of sites, and sets them anew.
     settings: Mapping[str, str] = {key: value for key, value in run.settings.items()
-                                   if key in ALLOWED and key not in NEEDS_ALL}
+                                   if key in ALLOWED}
     if run.task == "evaluation" and is_app(run.code):
         if not re.fullmatch(r"\d+:\w+", label := str(run.start_from)):
             raise AnabranchError(f"run {run.id} evaluates the file {label}, which it has not stored: stop "

@@ -10,9 +10,10 @@ from anabranch._base.documents import Document
 from anabranch._base.presence import exists
 from anabranch._questions import statistics
 from anabranch._questions.analyses.reports import with_current_notes
+from anabranch._questions.disclosure.limits import FEWEST_SITES
 from anabranch._questions.stored import limit_notes
+from anabranch._questions.stored.digits import CONTRIBUTORS, Totals
 from anabranch._questions.stored.statistics import INTERPOLATED, layout_of, summarize
-from anabranch._questions.totals.digits import CONTRIBUTORS, FEWEST_MASKED, Totals
 from anabranch._questions.totals.prepared_query import read_query
 from anabranch._questions.totals.query import LAYOUT, Query
 from anabranch._questions.totals.summary import PERCENTILES
@@ -90,7 +91,7 @@ def _drop_later_rounds(query: Query, result: Document) -> None:
 def _barely_masked(run: Run, result: Document, totals: list[Totals]) -> list[str]:
     """The job counts a site that withholds its values among those that hide each other."""
     columns = limit_notes.barely_masked(result)
-    if columns or any(0 < each[CONTRIBUTORS][0] < FEWEST_MASKED for each in totals):
-        return [f"fewer than {FEWEST_MASKED} sites sent {', '.join(columns) or 'totals'} in run {run.id}, so "
+    if columns or any(0 < each[CONTRIBUTORS][0] < FEWEST_SITES for each in totals):
+        return [f"fewer than {FEWEST_SITES} sites sent {', '.join(columns) or 'totals'} in run {run.id}, so "
                 "secure aggregation has not hidden their values"]
     return []

@@ -4,9 +4,9 @@
 from __future__ import annotations
 
 from anabranch._base.presence import exists
-from anabranch._questions.totals import layout_sums, sum_log
-from anabranch._questions.totals.digits import Layout, Totals
-from anabranch._questions.totals.exchange import TENSOR
+from anabranch._questions.stored import layout_sums
+from anabranch._questions.stored.digits import TENSOR, Layout, Totals
+from anabranch._questions.totals import sum_log
 from anabranch._researcher import analyses
 from anabranch._researcher.run import Run
 from anabranch._researcher.weights import open_safetensors

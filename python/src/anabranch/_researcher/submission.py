@@ -27,8 +27,8 @@ from anabranch._questions.analyses import own_analysis
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.totals.digits import MAX_SITES
 from anabranch._questions.totals.exchange import (
+    MAX_SITES,
     publish_totals,
     settings_of_question,
 )
@@ -120,7 +120,7 @@ class Submission:
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
         members = self._members("statistics", own := settings_of_question(settings))
         with self._created("statistics", query.dataset, own, dataclasses.asdict(query)) as (run, where):
-            publish_totals(None, where, streams=members.can_stream)
+            publish_totals(where, streams=members.can_stream)
         return run.id
 
     def _members(self, task: str, settings: Mapping[str, str]) -> _Members:
@@ -132,12 +132,12 @@ class Submission:
         own = {key: value for key, value in (app.settings if app else {}).items() if key.startswith(EXTRA)}
         own |= settings_of_question(settings)
         members = self._members("analysis", own)
-        if app:  # the operator needs it to run on an empty table
-            with generator_of(app.archive, extra_of(own)) as analyze:
+        with generator_of(app.archive if app else None, extra_of(own)) as analyze:
+            if analyze:  # the operator needs it to run on an empty table
                 next(own_analysis.program(analysis, Rows.empty(analysis), analyze), None)
         with self._created("analysis", app.name if app else analysis.permission, own, analysis.run_input(),
                            app) as (run, where):
-            publish_totals(None, where, streams=members.can_stream)
+            publish_totals(where, streams=members.can_stream)
         return run.id
 
     def evaluation_of_fit(self, model: FittedModel, label: str, dataset: str, settings: Mapping[str, object]
@@ -153,7 +153,7 @@ class Submission:
             raise AnabranchError(f"the model of run {label} has {SITE}, and no effect for {', '.join(new)}: "
                                  "choose other sites, or fit it without that term")
         with self._created("evaluation", model.analysis.kind, own, given, origin=label) as (run, where):
-            publish_totals(None, where, streams=members.can_stream)
+            publish_totals(where, streams=members.can_stream)
         return run.id
 
     def evaluation(self, app: App, weights: Weights, settings: Mapping[str, object]) -> int:
@@ -167,7 +167,7 @@ class Submission:
                 raise AnabranchError("this app keeps tensors at each site (local), so its shared weights "
                                      "alone are no model. Set evaluation.every in the training run instead")
             load_weights(model, weights.file, weights.label, (), whole=True)
-            publish_totals(None, where, model, options.get("base", "kafka"), members.can_stream)
+            publish_totals(where, model, options.get("base", "kafka"), members.can_stream)
         return run.id
 
     @contextlib.contextmanager

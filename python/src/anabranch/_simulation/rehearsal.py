@@ -16,7 +16,7 @@ from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
 from anabranch._questions.disclosure.answered_rows import FILE, AnsweredRows
 from anabranch._questions.disclosure.limits import FEWEST_SITES, NO_LIMITS, Limits
-from anabranch._questions.totals.digits import MAX_SITES
+from anabranch._questions.totals.exchange import MAX_SITES
 from anabranch._site.policy import site_rules
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._tables.table_format import declared
@@ -34,7 +34,8 @@ class RehearsedSite(NamedTuple):
 
     def memory(self, dataset: str) -> AnsweredRows | None:
         """The site's real answers count, and the rehearsal adds none."""
-        return self.config and AnsweredRows(self.table(dataset), dataset, self.config.state / FILE, True)
+        return AnsweredRows(self.table(dataset), dataset, self.config.state / FILE,
+                            True) if self.config else None
 
     @property
     def min_rows(self) -> int:

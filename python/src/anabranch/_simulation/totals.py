@@ -9,6 +9,8 @@ import tempfile
 import threading
 from collections.abc import Callable, Mapping, Sequence
 
+import numpy as np
+
 from anabranch._base._durable import without_syncing
 from anabranch._base.documents import Document
 from anabranch._base.primes import prime
@@ -46,7 +48,7 @@ def in_process(sites: Sequence[Replay]) -> None:
     """Adds the sites' requests without a job, until their programs end."""
     while sites[0].request:
         words = zip(*(exact_sums.residues(each.request.parts) for each in sites if each.request), strict=True)
-        runs = [sum(own) % prime(exact_sums.WORD_BITS, run) for run, own in enumerate(words, 1)]
+        runs = [np.sum(own, axis=0) % prime(exact_sums.WORD_BITS, run) for run, own in enumerate(words, 1)]
         for each in sites:
             each.take(runs)
 
@@ -73,7 +75,7 @@ def run_sites(rehearsed: Mapping[str, RehearsedSite], prepare: Callable[[Rehears
             outcomes[name].set_exception(problem)
 
     with Jvm(config, sites=len(names), reuse=True) as jvm:
-        publish_totals(None, Invitation(jvm.federation, [jvm.brokers]), streams=True)
+        publish_totals(Invitation(jvm.federation, [jvm.brokers]), streams=True)
         jvm.submit()
         try:
             for name in names:

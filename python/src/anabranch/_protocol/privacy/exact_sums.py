@@ -16,7 +16,6 @@ from anabranch._protocol.wire.records import Fields
 from anabranch.errors import AnabranchError
 
 TENSOR = "anabranch.sums"
-DIGITS_TENSOR = "anabranch.totals"  # of a run whose totals do not fit exact sums
 WHOLE_COHORT = PREFIX + "whole-cohort"
 STREAMED = PREFIX + "streamed-sums"  # in the manifest's settings
 DIGEST_BYTES = 32

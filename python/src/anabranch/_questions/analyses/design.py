@@ -19,9 +19,8 @@ from anabranch._questions.analyses.rows import Rows, inputs_of
 from anabranch._questions.disclosure.isolation import Column, column_of
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.relations import View
-from anabranch._questions.totals.layout_sums import SITE_BITS
 from anabranch._questions.totals.moments import UNIT_BITS, VALUE_BITS, Moments
-from anabranch._questions.totals.program import FitError, Program, Request, counts
+from anabranch._questions.totals.program import SITE_BITS, FitError, Program, Request, counts
 from anabranch._tables.column_spec import MAX_MAGNITUDE
 from anabranch._tables.derivations import spline_basis
 from anabranch._tables.preparation import SITE

@@ -131,10 +131,10 @@ def read_rows(source: Any, analysis: Analysis, names: Sequence[str], required: C
         require_room(memory, rows, max_memory)
         for name, values in zip(names, chunk, strict=True):
             parts[name] += values[is_complete].astype(types[name], copy=False).tobytes()
-    flow = (table.excluded, table.listed) if isinstance(table, PreparedTable) else ((), ())
+    excluded, listed = (table.excluded, table.listed) if isinstance(table, PreparedTable) else ((), ())
     eligible = row_sets.selected_in(table, len(flags))
-    return Rows({name: np.frombuffer(parts.pop(name), types[name]).copy() for name in names}, dropped, *flow,
-                (eligible, row_sets.subset(eligible, np.frombuffer(flags, bool))))
+    return Rows({name: np.frombuffer(parts.pop(name), types[name]).copy() for name in names}, dropped,
+                excluded, listed, (eligible, row_sets.subset(eligible, np.frombuffer(flags, bool))))
 
 
 def read_new_rows(source: Any, analysis: Analysis, names: Sequence[str]) -> tuple[Rows, ScoredTable]:

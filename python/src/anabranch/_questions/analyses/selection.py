@@ -30,7 +30,7 @@ def required_of(analysis: Analysis) -> list[str]:
 
 
 def require_no_outliers(analysis: Analysis, rows: Rows, limits: Limits) -> None:
-    for name in analysis.columns if limits.checks_design and limits.pooled > 1 else ():
+    for name in analysis.columns if limits.pooled > 1 else ():
         is_weight = name == analysis.options.get("weights")
         if (is_weight or has_pole(analysis.preparation, name)) and name not in analysis.categories:
             outliers = Outliers(limits.pooled)

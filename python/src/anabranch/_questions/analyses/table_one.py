@@ -82,8 +82,8 @@ def _numeric(cells: Sequence[Array], parts: Parts, size: int, limits: Limits, cu
     for each in cells:
         each.sort()
     found = yield from summaries.summaries([[each].__iter__ for each in cells], QUARTILES, limits, cuts)
-    moments = [[each.count, each.mean, each.variance and math.sqrt(each.variance)] for each in found]
-    return {"present": _by_group([each.count for each in found], parts, size),
+    moments = [[each.size, each.mean, each.variance and math.sqrt(each.variance)] for each in found]
+    return {"present": _by_group([each.size for each in found], parts, size),
             "moments": _by_group(moments, parts, size),
             "quartiles": _by_group([each.quantiles for each in found], parts, size)}
 

@@ -16,8 +16,7 @@ from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.distributions import chi2_tail, f_tail
 from anabranch._questions.analyses.forest_plot import p_text
 from anabranch._questions.analyses.table_one import groups_of
-from anabranch._questions.disclosure.limits import listed
-from anabranch._questions.totals.digits import FEWEST_MASKED
+from anabranch._questions.disclosure.limits import FEWEST_SITES, listed
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._questions.totals.summary import SUPPRESSED
 from anabranch._tables.preparation import SITE
@@ -111,8 +110,8 @@ def _categorical(name: str, categories: Sequence[str], merged: Sequence[int], co
 def notes_on_masks(analysis: Analysis, fit: Document, sites: int) -> list[str]:
     """The sums tell how many sites have withheld something, but not whether they have sent the rest."""
     names = [name for name, column in fit["columns"].items()
-             if sites - column["reduced"] - fit["left_out"] < FEWEST_MASKED <= sites]
-    return [f"the numbers of {listed(names)} may come from fewer than {FEWEST_MASKED} sites, in some or all "
+             if sites - column["reduced"] - fit["left_out"] < FEWEST_SITES <= sites]
+    return [f"the numbers of {listed(names)} may come from fewer than {FEWEST_SITES} sites, in some or all "
             "groups, because of what the others withheld. Secure aggregation does not hide so few sites"
             ] if names and analysis["group"] != SITE else []
 

@@ -12,6 +12,7 @@ from anabranch._base.documents import Document
 from anabranch._base.shareable import ShareableError
 from anabranch._questions.analyses.definition import (
     BINARY,
+    BOOSTING,
     COX,
     GLM,
     KAPLAN_MEIER,
@@ -80,11 +81,11 @@ def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limit
         return (yield from program)
     comparison = _comparison(analysis, rows, limits)  # before an app can change the rows
 
-    # Table 1 also describes columns that only some sites fill.
-    is_table = analysis.kind == TABLE_ONE and analysis.version > 5
+    # Table 1 and trees also take columns that only some sites fill.
+    has_gaps = analysis.kind in (TABLE_ONE, BOOSTING) and analysis.version > 5
 
     def compare() -> Program[Any]:
-        found, totals = yield from comparison.check(limits.passes if is_table else None)
+        found, totals = yield from comparison.check(limits.passes if has_gaps else None)
         if found:
             raise FitError(units.explanation(found))
         profiles.update(totals)
@@ -92,8 +93,9 @@ def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limit
     check = compare()  # which runs only once
     # The pooled tests of a design can take more sums, and the fit that follows is short.
     is_regression = analysis.kind in (GLM, COX) and analysis.version > 5
-    if is_table:
-        return (yield from together([program, check]))[0]
+    if has_gaps and analysis.kind == TABLE_ONE:
+        fit: Document = (yield from together([program, check]))[0]
+        return fit
     try:
         request = next(program)
         for step in itertools.count():

@@ -30,7 +30,7 @@ class Tally:
     def __init__(self, chunks: Iterable[Array]) -> None:
         self.values, self.counts, self.size, self.nonzero = np.zeros(0), np.zeros(0, np.int64), 0, 0
         for chunk in chunks:
-            self.size, self.nonzero = self.size + len(chunk), self.nonzero + np.count_nonzero(chunk)
+            self.size, self.nonzero = self.size + len(chunk), self.nonzero + int(np.count_nonzero(chunk))
             if len(self.values) < MOST_KEPT:
                 own, numbers = (each[:MOST_KEPT] for each in np.unique(chunk, return_counts=True))
                 self.values, places = np.unique(np.append(self.values, widened(own)), return_inverse=True)
@@ -87,7 +87,7 @@ def safe_cuts(cell: Tally, cuts: Array, limits: Limits) -> Program[Array]:
     def open_counts(kept: Array) -> tuple[int, int]:
         """How many values and rows differ from the most common value of their interval."""
         own = cell.most_common(np.searchsorted(cuts[kept], cell.values, "right"))
-        return len(cell.values) - np.count_nonzero(own), int(cell.counts.sum() - own.sum())
+        return len(cell.values) - int(np.count_nonzero(own)), int(cell.counts.sum() - own.sum())
 
     def at_any_site(flag: object) -> Program[bool]:
         return bool((yield from limits.terms.test.any_site(np.array([flag], bool)))[0])

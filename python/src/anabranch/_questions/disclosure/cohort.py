@@ -64,9 +64,9 @@ class Cohort:
 
 
 class Groups(NamedTuple):
-    """indices: each complete row's group. conditions: those of some groups together"""
+    """size: their number. indices: each complete row's group. conditions: those of some groups together"""
 
-    count: int
+    size: int
     indices: Array
     conditions: Callable[[Sequence[int]], list[str]]
 
@@ -134,8 +134,8 @@ def select(cohort: Cohort, limits: Limits, groups: Groups | None = None, columns
     """Merges small groups, leaves out further rows where two answers would be close, and counts the flow."""
     size = cohort.complete.bit_count()
     groups = groups or Groups(1, np.zeros(size, np.int8), lambda part: [])
-    sizes = np.bincount(groups.indices, minlength=groups.count)
-    parts = (yield from limits.merged(sizes)) if groups.count > 1 else [[0]]
+    sizes = np.bincount(groups.indices, minlength=groups.size)
+    parts = (yield from limits.merged(sizes)) if groups.size > 1 else [[0]]
     if limits.is_off:
         alone = Chosen([[index] for index in range(len(parts))])
         return Selection(Chosen(parts), [alone] * len(columns),

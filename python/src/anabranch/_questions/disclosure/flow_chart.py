@@ -6,7 +6,7 @@ from __future__ import annotations
 import itertools
 import math
 from collections.abc import Sequence
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -59,9 +59,10 @@ def counted(preparation: Preparation, flow: Flow, used: int, limits: Limits) -> 
     steps = np.array([*flow.excluded, flow.incomplete + flow.further][:len(texts) - (not texts[-1])],
                      np.int64)
     indices = list(range(len(steps)))
-    parts, rare = yield from together([  # type: ignore[misc]
+    tests: list[Program[Any]] = [
         limits.merged_in_order(steps, [indices] if flow.is_close else [[each] for each in indices]),
-        _rare_values(preparation, flow.listed, limits)])
+        _rare_values(preparation, flow.listed, limits)]
+    parts, rare = yield from together(tests)
     (rows,), excluded = yield Request("the rows that are used, and that each criterion excludes",
                                       [counts([used]), counts([steps[part].sum() for part in parts])])
     dropped = 0 if not flow.complete else int(excluded[-1]) if parts[-1:] == [[len(criteria)]] else None

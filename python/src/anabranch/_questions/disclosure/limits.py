@@ -53,7 +53,6 @@ class Limits:
 
     min_cell: the site's veto, as it has set it. is_masked: whether the server sees only the sums of all sites
     min_pooled: the site's own limit for the rows of all sites (privacy.min_pooled_cell)
-    checks_design: False judges each column alone
     is_by_site: whether "@site" shows the site's own numbers, which masks would otherwise hide
     shows_own: whether the site has consented to numbers that rest on fewer than three sites
     shows_tree_cells: whether it has consented to open histograms (privacy.allow_small_tree_cells)
@@ -62,7 +61,6 @@ class Limits:
     min_cell: int | None = None
     is_masked: bool = True
     min_pooled: int | None = None
-    checks_design: bool = True
     is_by_site: bool = False
     shows_own: bool = False
     shows_tree_cells: bool = False
@@ -371,4 +369,4 @@ def listed(names: Sequence[str]) -> str:
 
 
 # Those of a replay, and of the plain tables in a simulation.
-NO_LIMITS = Limits(1, min_pooled=1, checks_design=False, shows_own=True)
+NO_LIMITS = Limits(1, min_pooled=1, shows_own=True)

@@ -65,8 +65,8 @@ def quantiles(below: Callable[[Array], Array], count: int, mean: float, deviatio
         asked = {rank: divided[each] for rank, each in intervals.items() if each in divided}
     values = {rank: shortest(*each) for rank, each in intervals.items()}
     positions = _positions(count, percentiles, limits)
-    return [None if (place := positions.get(percent)) is None else
-            float(np.quantile([values[math.floor(place)], values[math.ceil(place)]], place % 1))
+    return [None if (at := positions.get(percent)) is None else
+            float(np.quantile([values[math.floor(at)], values[math.ceil(at)]], at % 1))
             for percent in percentiles]
 
 

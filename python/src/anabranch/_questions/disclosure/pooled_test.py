@@ -126,7 +126,7 @@ class PooledTest:
 
 def _drawn(random: KeyStream, shape: tuple[int, ...], lowest: int = 1) -> Array:
     drawn = random.take(int(np.prod(shape)), "<u8") % np.uint64(PRIME - lowest)
-    return drawn.astype(np.int64).reshape(shape) + lowest
+    return np.asarray(drawn.astype(np.int64).reshape(shape) + lowest)
 
 
 def _candidates(tested: Range, first: Array, second: Array) -> Iterator[tuple[Array, Array]]:

@@ -28,7 +28,7 @@ Edges = Callable[[float | None, float | None], Array]  # of a histogram, given t
 
 
 class Summary(NamedTuple):
-    count: int
+    size: int
     mean: float | None = None
     variance: float | None = None
     quantiles: Sequence[float | None] = ()

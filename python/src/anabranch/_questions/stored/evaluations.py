@@ -19,8 +19,8 @@ from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.evaluations.calibration import NORMAL_975
 from anabranch._questions.evaluations.report import mean_label
 from anabranch._questions.evaluations.site_scores import LABELS
+from anabranch._questions.stored.digits import Field, Layout, Totals
 from anabranch._questions.totals import flow
-from anabranch._questions.totals.digits import Field, Layout, Totals
 
 ROC_POINTS = 200
 DECILES = 10

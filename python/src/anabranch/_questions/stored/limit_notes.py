@@ -8,7 +8,8 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from anabranch._base.documents import Document
-from anabranch._questions.totals.digits import FEWEST_MASKED, Totals, flagged
+from anabranch._questions.disclosure.limits import FEWEST_SITES
+from anabranch._questions.stored.digits import Totals, flagged
 
 MOST_NAMED = 20
 
@@ -39,7 +40,7 @@ class Limits(NamedTuple):
 def barely_masked(result: Document) -> list[str]:
     """Returns the quoted names of the columns that too few sites have sent for masks to hide them."""
     return [repr(each["column"]) for each in result.get("columns", ())
-            if 0 < len(set(result["sites"]) - set(each.get("withheld", ()))) < FEWEST_MASKED]
+            if 0 < len(set(result["sites"]) - set(each.get("withheld", ()))) < FEWEST_SITES]
 
 
 def notes_of(columns: Sequence[Limits]) -> list[str]:

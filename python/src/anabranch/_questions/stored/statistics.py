@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from anabranch._base.documents import Document
 from anabranch._questions.stored import statistics_rounds, summary
-from anabranch._questions.totals.digits import Field, Layout, Totals
+from anabranch._questions.stored.digits import Field, Layout, Totals
 from anabranch._questions.totals.prepared_query import compared
 from anabranch._questions.totals.query import Query
 from anabranch._questions.totals.summary import PERCENTILES

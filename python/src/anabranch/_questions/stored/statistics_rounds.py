@@ -13,9 +13,9 @@ from collections.abc import Sequence
 import numpy as np
 
 from anabranch._base.vectors import Array
+from anabranch._questions.stored.digits import COUNT_BITS, FLAG, Field, Layout, Totals
 from anabranch._questions.stored.quantiles import CUTS, FIRST_CUTS, QuantileSearch
 from anabranch._questions.totals import flow, units
-from anabranch._questions.totals.digits import COUNT_BITS, FLAG, Field, Layout, Totals
 from anabranch._questions.totals.moments import VALUE_BITS, mean_and_variance
 from anabranch._questions.totals.prepared_query import compared, preparation_of
 from anabranch._questions.totals.query import Column, Query

@@ -7,10 +7,10 @@ import math
 from collections.abc import Sequence
 
 from anabranch._base.documents import Document
+from anabranch._questions.stored.digits import Totals
 from anabranch._questions.stored.limit_notes import Limits, notes_of
 from anabranch._questions.stored.statistics_rounds import VOTES, Progress, edges_of, moments
 from anabranch._questions.totals import flow, units
-from anabranch._questions.totals.digits import Totals
 from anabranch._questions.totals.prepared_query import compared, preparation_of
 from anabranch._questions.totals.query import Column, Query
 from anabranch._questions.totals.summary import PERCENTILES, without_other_units

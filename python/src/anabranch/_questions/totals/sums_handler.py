@@ -58,9 +58,7 @@ class SumsHandler:
         """Returns the sums that an announcement stands for, once they are on this site's disk."""
         return self._sums.announced(announcement)
 
-    def answer(self, announcement: Fields, manifest: Fields) -> bool:
-        if not has_sums(manifest):
-            return False  # wide statistics travel as digits, in an ordinary update
+    def answer(self, announcement: Fields, manifest: Fields) -> None:
         plan, assignment = announcement["plan"], announcement["plan"]["assignment"]
         last = len(manifest["blocks"]) - 1
         if assignment["trainBlocks"] != [last] or self._client.me not in plan["cohort"]:
@@ -70,7 +68,6 @@ class SumsHandler:
         else:
             runs, metrics = self._answer(announcement, self.sums(announcement))
             self._writer.write_sum(announcement, manifest, runs, metrics)
-        return True
 
     def _answer(self, announcement: Fields, sums: Sums) -> tuple[exact_sums.Runs, dict[str, float]]:
         plan, held = announcement["plan"], announcement["plan"]["assignment"]["holdBlocks"]

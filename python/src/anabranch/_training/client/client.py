@@ -539,7 +539,8 @@ class Client:
     def _work(self, announcement: Fields, manifest: Fields, method: ClientMethod,
               parameters: Mapping[str, float]) -> _Work | None:
         """Downloads and trains. For an evaluation round it writes the answer and returns None."""
-        if self._handler and self._handler.answer(announcement, manifest):
+        if self._handler:
+            self._handler.answer(announcement, manifest)
             return None
         plan = within(announcement["plan"], manifest, self.memory)
         if isinstance(self.trainer, NarrowingTrainer):

@@ -13,8 +13,8 @@ class MayBeOutdated(Exception):
 
 
 class RoundHandler(Protocol):
-    def answer(self, announcement: Fields, manifest: Fields) -> bool:
-        """Writes the site's answer. Returns False to leave the plan to the client's trainer."""
+    def answer(self, announcement: Fields, manifest: Fields) -> None:
+        """Writes the site's answer."""
 
     def follow_restore(self) -> None:
         """Forgets what it has read, because the server was restored from a backup."""

@@ -13,7 +13,7 @@ from anabranch._protocol.codec.innovation import Novelty, is_asked
 from anabranch._protocol.codec.update import has_common_positions
 from anabranch._protocol.privacy import _pair_masks, _shortening, _stored_masks
 from anabranch._protocol.privacy._shared_floor import SharedFloor
-from anabranch._protocol.privacy.exact_sums import DIGITS_TENSOR, TENSOR, Runs
+from anabranch._protocol.privacy.exact_sums import TENSOR, Runs
 from anabranch._protocol.privacy.floor import kind_of
 from anabranch._protocol.privacy.protector import Protector
 from anabranch._protocol.privacy.update import ProtectedUpdate
@@ -252,7 +252,7 @@ def _logged(metrics: Mapping[str, float], weights: Mapping[str, int]) -> Fields:
 
 def _is_exact(manifest: Fields) -> bool:
     """Whether the run sums totals, which cannot be shortened."""
-    return any(tensor["name"] in (TENSOR, DIGITS_TENSOR) for tensor in manifest["blocks"][-1]["tensors"])
+    return any(tensor["name"] == TENSOR for tensor in manifest["blocks"][-1]["tensors"])
 
 
 def can_be_empty(plan: Fields) -> bool:

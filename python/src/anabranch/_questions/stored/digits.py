@@ -1,32 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Exact sums of large integers, through the float32 mean that the job computes.
+"""The totals of stored statistics and evaluations, which the job has added as base-256 digits in float32.
 
-A site writes each integer as base-256 digits, and all sites have the same weight. The sum of a digit stays
-below 2^21, so the mean times the number of sites rounds to it. Sums of ordinary digits would show more than
-the total, such as how many sites have a negative or a large value. Each site therefore moves a large random
-amount between neighboring digits, which leaves its integer unchanged.
+All sites had the same weight, so the mean of a digit times the number of sites rounds to its sum.
 """
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
 from anabranch._base.vectors import Vector
-from anabranch.errors import AnabranchError, SitOut
+from anabranch._questions.totals.exchange import MAX_SITES
+from anabranch.errors import AnabranchError
 
-BASE = 256
-SUM_BITS = 21
-DIGIT_BITS = 19
-MAX_SITES = 256  # with more, masks of 31 bits would round the digits
-FEWEST_MASKED = 3  # with two, each site could subtract its own values
+TENSOR = "anabranch.totals"
 COUNT_BITS = 40
-SETTINGS = {"model.max-exponent.parameters": str(DIGIT_BITS), "protection.bits": "31"}
-# A flag in a site's values, which says that it adds only zeros. The totals have the number of other sites.
-ABSTAINS, CONTRIBUTORS = "abstains", "contributors"
+CONTRIBUTORS = "contributors"  # in the totals, the sites that have added more than zeros
 
 Totals = dict[str, list[int]]
 
@@ -77,25 +68,6 @@ class Layout:
 
     def is_complete(self, totals: list[Totals]) -> bool:
         return len(totals) == len(self) or bool(totals and self.is_last and self.is_last(totals[:-1]))
-
-    def encode(self, step: int, values: Totals, position: int, sites: int) -> Vector:
-        """Returns the change that one of so many sites makes in a round."""
-        if sites > MAX_SITES:
-            raise SitOut(f"exact totals are limited to {MAX_SITES} sites")
-        change, (slots, fields) = np.zeros(self.size, np.float32), self._rounds[step]
-        change[slots][position] = 2 if values.get(ABSTAINS) == [True] else 1
-        reach = (2 ** min(DIGIT_BITS, SUM_BITS - (sites - 1).bit_length()) - BASE) // (BASE + 1)
-        for name, (field, place) in fields.items():
-            own = [value << position for value in values[name]] if field.by_site else values[name]
-            magnitudes = b"".join(abs(value).to_bytes(field.digits, "little") for value in own)
-            signs = np.array([[-1 if value < 0 else 1] for value in own], np.int64)
-            digits = np.frombuffer(magnitudes, np.uint8).reshape(field.length, field.digits) * signs
-            secret = np.frombuffer(os.urandom(8 * field.length * (field.digits - 1)), np.int64)
-            carries = secret.reshape(field.length, -1) % (2 * reach + 1) - reach
-            digits[:, :-1] += BASE * carries
-            digits[:, 1:] -= carries
-            change[place] = digits.ravel()
-        return change
 
     def decode(self, means: Vector) -> list[Totals]:
         """Returns the totals of the rounds that are complete."""
