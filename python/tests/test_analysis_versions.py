@@ -15,7 +15,10 @@ from anabranch._questions.analyses import versions
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import regressors
 from anabranch._questions.analyses.prediction import FittedModel
+from anabranch._questions.analyses.reports import analysis_of
+from anabranch._questions.stored.analyses import replay
 from anabranch._questions.totals.prepared_query import read_query
+from anabranch._questions.totals.sum_log import SumLog
 from anabranch._researcher.results import result_of
 from anabranch._researcher.run import read_run
 
@@ -85,6 +88,17 @@ def test_stored_sums_of_version_5_give_the_bits_that_they_gave(name, tmp_path):
         archive.extractall(tmp_path, filter="data")
     stored = json.loads((tmp_path / name / "result.json").read_text())
     assert stored["version"] == 5 and anabranch.replay_analysis(tmp_path / name)._fit == stored["fit"]
+
+
+@pytest.mark.parametrize("name", ["glm", "cox", "kaplan-meier", "boosting", "table1"])
+def test_stored_sums_of_version_6_give_the_bits_that_they_gave(name, tmp_path):
+    """The criterion excludes one row. There are three masked sites, of which one has a veto."""
+    with tarfile.open(pathlib.Path(__file__).parent / "fixtures/analyses-6.tar.xz") as archive:
+        archive.extractall(tmp_path, filter="data")
+    stored = json.loads((tmp_path / name / "result.json").read_text())
+    log = SumLog(tmp_path / name / "sums.bin")
+    outcome = replay(analysis_of(stored), map(log.__getitem__, log.entries), stored["sites"])
+    assert stored["version"] == 6 and json.loads(json.dumps(outcome["result"])) == stored["fit"]
 
 
 def test_a_stored_analysis_without_a_result_stays_failed(tmp_path):

@@ -479,9 +479,8 @@ def test_a_running_site_must_have_seen_the_decline_before_the_run_is_pruned(hosp
         assert "pruned run 1" in hospital.command("prune", "1")
 
 
-@pytest.mark.parametrize("task", ["training", "evaluation"])
-def test_the_review_says_that_masks_do_not_hide_the_metrics(hospital, task):
-    hospital.site.offer(task=task, protection="masked")
+def test_the_review_says_that_masks_do_not_hide_the_row_count_of_a_training(hospital):
+    hospital.site.offer(task="training", protection="masked")
     printed = hospital.review()
     assert "only the sum over the sites" not in printed
     assert "row count" in printed and "round reports" in printed

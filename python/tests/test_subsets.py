@@ -93,7 +93,9 @@ def test_a_site_can_read_all_of_it_before_it_approves():
     words = words_of(ANALYSIS, ASKED)
     assert {"computes x as the natural logarithm of lab",
             "uses only the rows in which y is one of >=18"} <= set(words)
-    assert any("this site's own totals" in line for line in words)
+    by_site = words_of(ANALYSIS, ASKED | {"terms": ["x", "@site", "x:@site"]})
+    assert [any("this site's own totals" in line for line in each)
+            for each in (words, by_site)] == [False, True]
 
 
 @pytest.mark.parametrize(("derivation", "sentence"), [

@@ -8,7 +8,6 @@ from collections.abc import Iterator
 from anabranch._base.documents import Document
 from anabranch._base.printable import printable
 from anabranch._protocol.privacy._schemes import in_words
-from anabranch._questions.analyses.definition import EVALUATION
 from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.gate import objection, permission_for
 from anabranch._site.offers import Offer
@@ -24,8 +23,9 @@ PROTECTIONS = {"plain": "the server can read what this site sends",
                "sealed": "the server's job can read what this site sends, but its broker cannot",
                "masked": "the server learns only the sum over the sites",
                "encrypted": "the weights are encrypted with the sites' model key"}
-UNMASKED = ("masks do not hide the row count and metrics that this site sends, such as its loss and held-out "
-            "scores: they are in the round reports, which the run's researchers and viewers can read")
+UNMASKED = ("masks do not hide this site's row count and timings, which the run's researchers and viewers "
+            "can read in the round reports. They hide its loss and scores, unless the site consents to its "
+            "own totals")
 
 
 def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[str]:
@@ -54,13 +54,13 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
     meaning = PROTECTIONS.get(offer.protection, "unknown to this release") + in_words(offer.scheme)
     if is_by_site and offer.protection == "masked":
         meaning = f"the sums are masked{in_words(offer.scheme)}, but that does not hide the totals by @site"
-    has_open_metrics = offer.protection == "masked" and offer.task in (TRAINING, EVALUATION)
-    if has_open_metrics:
+    is_masked_training = offer.protection == "masked" and offer.task == TRAINING
+    if is_masked_training:
         meaning = f"the server learns the updates only as the sum over the sites{in_words(offer.scheme)}"
     lines += [f"its sites are {', '.join(offer.sites)}"] if offer.sites else []
     lines += [f"submitted by {offer.submitter}", readers_text(offer.readers),
               f"protection.kind={offer.protection}, noise.by={offer.noise}: {meaning}"]
-    lines += [UNMASKED] if has_open_metrics else []
+    lines += [UNMASKED] if is_masked_training else []
     if offer.sites and not is_refused and UNREADABLE not in lines:
         lines += _shown(offer, disclosure_of(offer, given, config, folder), folder.name)
     lines += [_encoding(offer)] if offer.task == TRAINING else []

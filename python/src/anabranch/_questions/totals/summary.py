@@ -45,20 +45,21 @@ def suppressed(column: Document) -> list[str]:
     """The keys of the numbers that the disclosure rule has kept back, as opposed to undefined ones."""
     keys = [key for key in ("count", "missing", *NUMBERS) if column.get(key, 0) is None]
     # Earlier layouts, which have "max_error", lack numbers only for other reasons.
-    if column["count"] == 0 or "other_unit" in column or "max_error" in column:
+    if column.get("count") == 0 or "other_unit" in column or "max_error" in column:
         return []
-    return [key for key in keys if not (column["count"] == 1 and key in ("variance", "std"))]
+    return [key for key in keys if not (column.get("count") == 1 and key in ("variance", "std"))]
 
 
 def frame_for_app(result: Document) -> Any:
     """It lacks a quantile that some column lacks, so that an app that reads one fails and gets no NaN."""
     columns = result["columns"]
-    absent = [key for key in QUANTILES if any(each["count"] and each.get(key, 0) is None for each in columns)]
+    absent = [key
+              for key in QUANTILES if any(each.get("count") and each.get(key, 0) is None for each in columns)]
     if absent:
         warnings.warn(f"the app's statistics lack {', '.join(absent)}, because some column has too few "
                       "values: leave that column out if the app needs them", AnabranchWarning, stacklevel=2)
     if names := [each["column"] for each in columns
-                 if each["count"] == 0 or None in each.get("categories", {}).values()]:
+                 if each.get("count") == 0 or None in each.get("categories", {}).values()]:
         warnings.warn(f"the app's statistics of {units.quoted(names)} are incomplete: a merged category has "
                       "the count None, and an empty column the mean NaN", AnabranchWarning, stacklevel=2)
     return as_frame(result).drop(columns=absent)
