@@ -78,7 +78,8 @@ def test_a_criterion_that_excludes_a_few_rows_loses_further_ones_and_always_the_
     used = study.used({"age": {"min": 1}})
     assert lacks_further_rows(used, study.meeting("age >= 1"))
     assert study.result.flow["excluded"].tolist()[1:] == [240 - len(used)]
-    assert f"The result is exact for the other {len(used)} rows" in study.result.notes[0]
+    assert f"exact for the other {len(used)} rows, and leaves out {240 - len(used)} in all" in (
+        study.result.notes[0])
     assert study.used({"age": {"min": 1}}) == used == study.used({"id": {"above": 1}})
     assert study.used() == set(range(240))
 

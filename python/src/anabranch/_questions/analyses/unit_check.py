@@ -15,9 +15,7 @@ from anabranch._questions.analyses.definition import (
     BOOSTING,
     COX,
     GLM,
-    KAPLAN_MEIER,
     MULTICLASS,
-    SHARED_COX,
     TABLE_ONE,
     Analysis,
 )
@@ -30,7 +28,6 @@ from anabranch._tables.tables import CHUNK_CELLS
 
 PROFILES = "profiles"  # in a fit, the sum of the sites' profiles of each column
 LATEST = 50  # sums before the check. The disclosure rules on the rows of all sites take fewer
-CELLS = 10  # times min_cell: among so many values, a small count is lost in the rounding of a profile
 
 
 @dataclasses.dataclass(frozen=True)
@@ -68,9 +65,7 @@ def _comparison(analysis: Analysis, rows: Rows, limits: Limits) -> units.Compari
     if duration := analysis.options.get("time") or _logarithm(analysis):
         counted = rows[analysis.options.get("event") or analysis["outcome"]]
         events = dict.fromkeys(analysis.preparation.sources([duration]), (float(counted.sum()), len(rows)))
-    # These kinds group or withhold rows for min_cell. The others send exact moments of all rows.
-    hides_rows = analysis.permission in (KAPLAN_MEIER, SHARED_COX, TABLE_ONE) and (limits.min_cell or 1) > 1
-    return units.Comparison(columns, limits.pooled, limits.own, events, CELLS * limits.own * hides_rows)
+    return units.Comparison(columns, limits.pooled, limits.own, events)
 
 
 def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limits: Limits

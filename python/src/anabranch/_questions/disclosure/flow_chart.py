@@ -68,10 +68,11 @@ def counted(preparation: Preparation, flow: Flow, used: int, limits: Limits) -> 
     dropped = 0 if not flow.complete else int(excluded[-1]) if parts[-1:] == [[len(criteria)]] else None
     facts: Document = {"rows": int(rows), "notes": list(rare), "dropped": dropped}
     if flow.has_further:
+        total = f", and leaves out {excluded.sum():,} in all" if parts else ""
         facts["notes"].append(
             f"{further_text(limits, 'rows')}, in each group that needed it, because the rows would otherwise "
             f"differ by fewer than {limits.pooled} from the whole table, from those that meet the criteria, "
-            f"or from an earlier answer. The result is exact for the other {rows:,} rows")
+            f"or from an earlier answer. The result is exact for the other {rows:,} rows{total}")
     if criteria:
         left = (rows + excluded.sum() - np.cumsum([0, *excluded])).tolist()
         lines = zip(parts, excluded.tolist(), left[1:],

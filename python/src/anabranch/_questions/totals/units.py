@@ -109,17 +109,16 @@ class Comparison:
     columns: all that are checked, in their order
     pooled, own: the site's limits on the rows behind a sum of all sites, and behind its own numbers
     events: for each duration, the events and the rows of the site
-    fewest: a further limit on the values behind a profile that is sent. The site still compares fewer
     """
 
     def __init__(self, columns: Mapping[str, Magnitudes], pooled: int, own: int,
-                 events: Mapping[str, tuple[float, int]] | None = None, fewest: int = 0) -> None:
+                 events: Mapping[str, tuple[float, int]] | None = None) -> None:
         least, self._events = max(pooled, own, DEFAULT_MIN_CELL), events or {}
         self._sizes = np.array([len(each) for each in columns.values()], np.int64)
         self._own = {name: each.profile(least, self._event_share(name, least))
                      if len(each) >= max(own, FEWEST_COMPARED) else Profile()
                      for name, each in columns.items()}
-        self._shared = {name: self._own[name] if len(each) >= max(least, fewest) else Profile()
+        self._shared = {name: self._own[name] if len(each) >= least else Profile()
                         for name, each in columns.items()}
 
     def _event_share(self, name: str, least: int) -> float:
