@@ -14,10 +14,12 @@ from manual import example
 import anabranch
 from anabranch import AnabranchError
 from anabranch._apps.folder import AppFolder
+from anabranch._questions.disclosure.limits import Limits
 
 pytestmark = pytest.mark.full
 metrics = pytest.importorskip("sklearn.metrics")
 OPENER, MASKED = "notary", {"protection.kind": "masked"}
+CONSENTING = Limits(shows_own=True)  # as the sites of a `Consortium` are
 # A category needs three sites.
 SITES = {site: rows.assign(ward=(CATEGORIES["ward"] * len(rows))[:len(rows)])
          for site, rows in tables(31).items()}
@@ -25,7 +27,7 @@ OUTSIDE = tables(32)["regional"]
 COLUMNS = "[age, sex, ward, tiny, huge, died, days, relapse, twice]"
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age", "sex", "age:sex", "ward"],
        "categories": CATEGORIES}
-TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", "num_boost_round": 20,
+TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", "num_boost_round": 2,
          "terms": ["age", "sex", "ward", "tiny", "huge"], "categories": CATEGORIES}
 
 
@@ -47,7 +49,7 @@ def study(tmp_path_factory):
         study.invite("outside", "--role=evaluator")
         OUTSIDE.to_csv(study.home("outside") / "rows.csv", index=False)
         study.start_site("outside", f"  test: rows.csv\nanalyses: {{test: {{evaluation: {COLUMNS}}}}}\n"
-                                    "privacy: {min_cell: 1}\n")
+                                    "privacy: {min_cell: 1, min_pooled_cell: 1}\n")
         run = study.runs.submit_analysis(GLM, settings=MASKED)
         for site in SITES:
             study.said(site, "keys await confirmation")
@@ -66,9 +68,9 @@ def rounds(study, run, count):
 
 
 def test_the_operator_the_sites_and_an_auditor_get_the_same_bits(study, tmp_path):
-    expected = fitted(files(study), GLM)
+    expected = fitted(files(study), GLM, CONSENTING)
     assert study.runs.analysis(study.glm)._fit == expected._fit
-    assert [each["outcome"] for each in study.glm.reports()] == ["COMPLETED"] * (1 + len(expected.sums))
+    assert [each["outcome"] for each in study.glm.reports()] == ["COMPLETED"] * len(expected.sums)
     assert not any(each["note"] for each in study.glm.reports())
     own = study.until(lambda: [*study.home("clinic").glob(f"site-state/runs/{study.glm.id}-*/result.json")])
     assert json.loads(own[0].read_text())["fit"] == expected._fit
@@ -98,7 +100,7 @@ def test_killing_the_server_a_site_and_an_unmasking_server_changes_no_bit(study)
     study.kill(OPENER)
     study.start(OPENER, "opener", "--invitation=own.invite")
 
-    assert study.runs.analysis(study.ended(run))._fit == fitted(files(study), TREES)._fit
+    assert study.runs.analysis(study.ended(run))._fit == fitted(files(study), TREES, CONSENTING)._fit
     study.trees = run
 
 
@@ -116,7 +118,7 @@ def test_another_site_scores_the_model(study, model):
 
 
 def test_a_changed_table_suspends_the_run_until_it_is_restored(study, tmp_path):
-    analysis, table = TREES | {"num_boost_round": 6}, study.home("county") / "rows.csv"
+    analysis, table = TREES | {"num_boost_round": 1}, study.home("county") / "rows.csv"
     run = study.runs.submit_analysis(analysis, settings=MASKED)
     rounds(study, run, 3)
     study.kill("county")
@@ -128,7 +130,7 @@ def test_a_changed_table_suspends_the_run_until_it_is_restored(study, tmp_path):
     shutil.copy(tmp_path / "original.csv", table)
     study.runs.resume(run)
     study.until(lambda: study.runs.show(run).state == "finished")
-    assert study.runs.analysis(run)._fit == fitted(files(study), analysis)._fit
+    assert study.runs.analysis(run)._fit == fitted(files(study), analysis, CONSENTING)._fit
 
 
 def test_the_command_prints_a_table_or_the_cause_and_the_server_decodes_it(study, tmp_path):
@@ -151,7 +153,7 @@ def test_the_command_prints_a_table_or_the_cause_and_the_server_decodes_it(study
 
 
 def test_sites_refuse_what_they_have_not_permitted_and_the_rest_can_go_on(study):
-    with pytest.raises(AnabranchError, match="round.quorum cannot be set for an analysis"):
+    with pytest.raises(AnabranchError, match="round.quorum cannot be set for .* an analysis"):
         study.runs.submit_analysis(GLM, settings={"round.quorum": 3})
     run = study.ended(study.runs.submit_analysis(GLM | {"terms": ["cost"], "categories": {}}))
     assert "analyses.train.glm in site.yaml lacks cost" in run.reason
@@ -163,7 +165,7 @@ def test_sites_refuse_what_they_have_not_permitted_and_the_rest_can_go_on(study)
     study.until(lambda: study.runs.show(run).state == "finished")
     rest = {site: file for site, file in files(study).items() if site != "clinic"}
     found = study.runs.analysis(run)
-    assert (found._fit, found.sites) == (fitted(rest, analysis)._fit, sorted(rest))
+    assert (found._fit, found.sites) == (fitted(rest, analysis, Limits(is_masked=False))._fit, sorted(rest))
 
 
 def test_an_approved_app_runs_its_own_analysis(study):

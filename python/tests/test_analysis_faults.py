@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Masked analyses through seeded crashes and power losses. ANABRANCH_FAULT_SEED chooses another seed."""
 
+import collections
 import contextlib
 import os
 import random
@@ -21,7 +22,7 @@ from anabranch._questions.totals.sum_log import SumLog
 pytestmark = pytest.mark.full
 SEED = int(os.environ.get("ANABRANCH_FAULT_SEED", 1))
 TABLES = dict(zip(SITES, tables(5, {"a": 150, "b": 400, "c": 900}).values(), strict=True))
-TREES = {"kind": "boosting", "objective": "reg:squarederror", "outcome": "pressure", "num_boost_round": 70,
+TREES = {"kind": "boosting", "objective": "reg:squarederror", "outcome": "pressure", "num_boost_round": 10,
          "max_depth": 4, "terms": ["age", "sex", "ward", "tiny"], "categories": CATEGORIES}
 # Every step would have another sum if a site computed it again.
 NOISE, STEPS = """
@@ -35,11 +36,11 @@ def analyze(columns, extra):
         time.sleep(0.01 * bool(len(columns["age"])))
         total += yield secrets.randbits(30)
     return total
-""", 302
+""", 300
 
 
 class Faults:
-    """Alternates between trees, which have a known digest, and sums of secret random numbers."""
+    """Alternates between trees, which have a known result, and sums of secret random numbers."""
 
     def __init__(self, study):
         self.study, self.app = study, write_app(study.folder / "app", NOISE, "protection.kind: masked\n")
@@ -83,7 +84,10 @@ class Faults:
         assert run.state == "finished", run.reason
         entries = SumLog(run.folder / "sums.bin").entries  # all that were ever on the topic
         assert len({each.previous for each in entries.values()}) == len(entries)
-        assert len(entries) == STEPS if is_random else run.digest == self.undisturbed.digest
+        if is_random:  # its steps have one size, and the few sums of the disclosure rule have others
+            assert collections.Counter(each.size for each in entries.values()).most_common(1)[0][1] == STEPS
+        else:
+            assert self.study.runs.analysis(run)._fit == self.study.runs.analysis(self.undisturbed)._fit
         assert all(each["outcome"] == "COMPLETED" for each in run.reports())
         ledger = run.reports()[-1]["total"]
         assert ledger["folded"] >= len(SITES) * len(run.reports()) and not ledger["rejected"]

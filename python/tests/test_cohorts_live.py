@@ -15,6 +15,7 @@ from manual import ROOT
 from table_study import MASKED, confirm_keys, permissions
 
 from anabranch import AnabranchError
+from anabranch._questions.disclosure.limits import Limits
 
 pytestmark = pytest.mark.full
 SITES = tables(41, {"north": 300, "south": 500, "west": 800})
@@ -73,9 +74,10 @@ def test_an_evaluation_reports_the_rows_that_the_criteria_exclude(study):
 
 def test_a_restart_changes_no_bit_of_the_effects_by_site(study):
     analysis = GLM | {"family": "gamma", "outcome": "cost", "terms": ["age", "@site", "age:@site"]}
-    expected = fitted({site: study.home(site) / "rows.csv" for site in SITES}, analysis)
+    expected = fitted({site: study.home(site) / "rows.csv" for site in SITES}, analysis,
+                      Limits(shows_own=True))
     (script := study.home("south") / "holds.py").write_text(HOLDS)
-    launch = json.dumps([sys.executable, str(script), str(len(expected.sums) - 2)])
+    launch = json.dumps([sys.executable, str(script), str(len(expected.sums) - 5)])
     study.kill("south")
     study.start_site("south", f"{OPT_INS}launch: {launch}\n")
 
@@ -114,14 +116,15 @@ def test_no_site_is_left_out_in_the_middle_of_a_round_of_sums(study, protection,
 
 def test_a_site_answers_a_subset_only_once_its_disk_has_room_for_it(study):
     memory, where = study.home("west") / "site-state/subsets.json", {"age": {"min": 70}}
-    before = json.loads(memory.read_text())["subsets"]
+    before = json.loads(memory.read_text())["answers"]
     memory.with_name("subsets.json.unfinished").symlink_to("/dev/full")  # the failed write removes it
     run = study.runs.submit_statistics("train", ["cost"], where=where, sites=["west"])
 
-    study.said("west", "cannot record the subset in subsets.json, so it does not answer yet: No space left")
+    study.said("west", "cannot record its answer in subsets.json, so it does not answer yet: No space left")
     assert study.runs.statistics(run)["count"]["cost"] == (SITES["west"].age >= 70).sum()
-    after = json.loads(memory.read_text())["subsets"]
-    assert before and after[:-1] == before and after[-1]["where"] == where
+    after = json.loads(memory.read_text())["answers"]
+    assert before and after[:-1] == before
+    assert json.dumps({"where": {"age": {"min": 70.0}}}) in after[-1]["conditions"]
 
 
 def test_a_site_of_release_0_4_is_named_and_never_ignores_where(study, tmp_path):

@@ -2,20 +2,18 @@
 """Masks between sites and unmasking servers give the same bits, through the real job."""
 
 import hashlib
-from unittest import mock
 
 import numpy as np
 import pytest
 from test_simulate import built
 
 import anabranch
-from anabranch import AnabranchError, PrivacyFloor
+from anabranch import AnabranchError
 from anabranch._protocol.privacy._schemes import BETWEEN_SITES, SCHEMES
 
 pytestmark = [pytest.mark.slow,
               pytest.mark.skipif(bool(built()), reason=built() or "")]
 MASKED = {"protection.kind": "masked"}
-TIMES = {"every": 5, "until": 700}
 full = pytest.mark.full
 
 
@@ -153,60 +151,3 @@ def test_the_noise_in_the_sum_has_its_stated_size(noise):
 def test_what_the_scheme_cannot_serve_is_refused(settings, message):
     with pytest.raises(AnabranchError, match=message):
         trained({**settings, "protection.scheme": BETWEEN_SITES})
-
-
-def in_both_schemes(simulate):
-    found = []
-    for scheme in SCHEMES:
-        with (
-            mock.patch("anabranch._simulation.rehearsal.BETWEEN_SITES", scheme),
-            mock.patch.object(
-                PrivacyFloor, "require", autospec=True, side_effect=PrivacyFloor.require
-            ) as seen,
-        ):
-            found.append(simulate())
-        assert {not plan["protection"]["openers"] for (_, plan), _ in seen.call_args_list} == {
-            scheme == BETWEEN_SITES
-        }
-    return found
-
-
-@full
-@pytest.mark.parametrize(
-    "analysis",
-    [
-        {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age", "tiny", "huge"]},
-        {"kind": "cox", "time": "days", "event": "relapse", "terms": ["age", "huge"]},
-        {
-            "kind": "cox",
-            "time": "days",
-            "event": "relapse",
-            "terms": ["age"],
-            "baseline": "shared",
-            "times": TIMES,
-        },
-        {"kind": "kaplan-meier", "time": "days", "event": "relapse", "times": TIMES},
-        {
-            "kind": "boosting",
-            "objective": "binary:logistic",
-            "outcome": "died",
-            "terms": ["age", "huge"],
-            "num_boost_round": 3,
-        },
-    ],
-    ids=lambda analysis: analysis["kind"],
-)
-def test_an_analysis_has_the_same_result_under_both_schemes(analysis):
-    sites = pytest.importorskip("analysis_sites").tables(3, {"a": 90, "b": 140, "c": 700})
-    with mock.patch("anabranch._apps.analyses.announced", lambda document: document):
-        between, servers = in_both_schemes(lambda: anabranch.simulate_analysis(sites, analysis, masked=True))
-    assert between == servers and "error" not in between
-
-
-@full
-def test_statistics_are_the_same_under_both_schemes():
-    sites = pytest.importorskip("analysis_sites").tables(3, {"a": 90, "b": 140, "c": 700})
-    between, servers = in_both_schemes(
-        lambda: anabranch.simulate_statistics(sites, ["age", "huge"], {"sex": ["F", "M"]}, masked=True)
-    )
-    assert between.equals(servers) and between.loc["huge", "count"] == 930

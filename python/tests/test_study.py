@@ -25,8 +25,8 @@ pd = pytest.importorskip("pandas")
 roc_auc_score = pytest.importorskip("sklearn.metrics").roc_auc_score
 SITES = "north", "st.mary", "st_mary"
 OPENERS = "law", "maths", "notary"
-# The tests compare pooled scores with those of single rows. test_limits_in_runs.py has sites that group them.
-UNGROUPED = "\nprivacy: {min_cell: 1}"
+# The tests compare pooled scores with those of single rows, so the sites set no limits.
+UNGROUPED = "\nprivacy: {min_cell: 1, min_pooled_cell: 1}"
 TABLE = "  rows: rows.csv\nstatistics: {rows: [dose, ward, absent]}" + UNGROUPED
 RATE, MASKED = "training.learning-rate", {"protection.kind": "masked"}
 LOGISTIC = """
@@ -202,7 +202,8 @@ def test_statistics_scale_a_run_that_an_evaluator_then_validates(study):
     runs, pooled = study.runs, pd.concat(map(frame_of, SITES))
     study.invite("external", "--role=evaluator")
     study.start_site("external",
-                     "privacy: {min_rows: 10, min_cell: 1, metrics: [heldOutAuc, scoreHistogram]}")
+                     "privacy: {min_rows: 10, min_cell: 1, min_pooled_cell: 1, "
+                     "metrics: [heldOutAuc, scoreHistogram]}")
     private, missing = (runs.submit_statistics("rows", [column]) for column in ("id", "absent"))
     summed = runs.submit_statistics("rows", ["dose"], {"ward": ["Nord", "Süd"]})
     assert re.search(r"(north|mary) \(failed, the column 'absent' is missing\)", study.ended(missing).reason)
@@ -232,12 +233,8 @@ def test_statistics_scale_a_run_that_an_evaluator_then_validates(study):
     for row, model in zip(rows, (trained.model_file(), file), strict=True):
         truth, logits = scored(model, "north", "external")
         assert row["pooled AUC"] == pytest.approx(roc_auc_score(truth, logits), abs=1e-3)
-        # The accuracy is absent if a model misses only a few rows of one label.
-        cells = [np.bincount(2 * own + (outputs > 0), minlength=4)
-                 for own, outputs in (scored(model, "north"), (truth, logits))]
-        has_few = any(0 < each < 5 for each in np.ravel(cells))
         assert row["rows"] == len(truth)
-        assert row["pooled accuracy"] == (None if has_few else np.mean((logits > 0) == truth))
+        assert row["pooled accuracy"] == np.mean((logits > 0) == truth)
         assert row["external AUC"] == pytest.approx(roc_auc_score(*scored(model, "external")))
     study.kill("external")
 

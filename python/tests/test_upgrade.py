@@ -14,8 +14,9 @@ from anabranch import AnabranchError
 from anabranch._apps.folder import AppFolder
 
 pytestmark = pytest.mark.full
+# The first table has no events, and an outcome needs three sites.
 SITES = {site: rows[["age", "tiny", "died"]]
-         for site, rows in tables(53, {"north": 400, "south": 900, "west": 650}).items()}
+         for site, rows in tables(53, {"": 1, "north": 400, "south": 900, "west": 650}).items() if site}
 OPENER, STAYS = "notary", "west"
 TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", "terms": ["age", "tiny"],
          "num_boost_round": 3}
