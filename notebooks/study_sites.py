@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The server, the six sites and the unmasking servers of study.ipynb, as processes on this machine."""
+"""The server and the six sites of study.ipynb, as processes on this machine."""
 
 from __future__ import annotations
 
@@ -19,7 +19,6 @@ TABLE = ROOT / "tools/training/src/main/resources/anabranch/training/data/hospit
 NUMERIC = ["xage", "income", "educdec", "num", "coins", "mhi", "disea", "physlm", "ghindx"]
 CATEGORIES = {name: [0, 1] for name in ("female", "child", "fchild", "hlthf", "hlthp", "admitted")}
 *TRAINERS, EVALUATOR = SITES = [f"site-{number}" for number in range(1, 7)]
-OPENERS = "opener-1", "opener-2", "opener-3"
 
 
 class Study:
@@ -35,9 +34,6 @@ class Study:
         # The public file has all sites' rows. It is only divided here.
         for number, rows in pd.read_csv(TABLE).groupby("site"):
             self._start_site(f"site-{number}", rows.assign(admitted=(rows["totadm"] > 0).astype(int)))
-        for opener in OPENERS:
-            self._all.invite(opener, "--role=opener")
-            self._all.start(opener, "opener", "--invitation=own.invite")
 
     def _start_site(self, site: str, rows: pd.DataFrame) -> None:
         home, columns = self._all.home(site), [*NUMERIC, *CATEGORIES]
@@ -50,7 +46,7 @@ class Study:
             rows.loc[held_out, columns].to_csv(home / "test.csv", index=False)
             rows.loc[~held_out, columns].to_csv(home / "train.csv", index=False)
             config = ("data: {train: train.csv, test: test.csv}\n"
-                      "privacy: {protection: masked, min_rows: 20}\n"
+                      "privacy: {protection: masked, min_rows: 20, allow_small_tree_cells: true}\n"
                       f"statistics:\n  train: &columns [{', '.join(columns)}]\n"
                       "analyses:\n  train: {glm: *columns, boosting: *columns}\n")
         (home / "site.yaml").write_text(config)
@@ -61,10 +57,7 @@ class Study:
         return (self.folder / site / "site.yaml").read_text()
 
     def confirm_keys(self) -> None:
-        fingerprint, = {self._all.said(opener, r"fingerprint.*: (\w{32})")[1] for opener in OPENERS}
-        for site in TRAINERS:
-            self._all.said(site, "keys await confirmation")
-            self._all.command(site, "site", "confirm", fingerprint)
+        self._all.decide(*TRAINERS)
 
     def approve(self, code: str) -> None:
         for site in SITES:
