@@ -84,6 +84,20 @@ def test_a_criterion_that_excludes_a_few_rows_loses_further_ones_and_always_the_
     assert study.used() == set(range(240))
 
 
+def test_a_small_site_loses_no_rows_if_three_others_are_large(study):
+    study.write(pd.DataFrame({"id": range(330), "age": np.arange(330) // 3, "lab": 1.0}))
+    study.files["0"] = study.folder / "0.csv"
+    pd.DataFrame({"id": range(340, 360), "age": 50, "lab": 1.0}).to_csv(study.files["0"], index=False)
+    assert lacks_further_rows(study.used({"age": {"min": 1}}) ^ set(range(340, 360)),
+                              study.meeting("age >= 1"))
+
+
+@pytest.mark.parametrize(("lowest", "has_bins"), [(0, True), (1, False), (4, False), (20, True)])
+def test_a_cohort_has_no_histograms_if_they_would_show_the_few_rows_that_it_lacks(study, lowest, has_bins):
+    result = statistics_of(study.files, ["age"], where={"age": {"min": lowest}})
+    assert ("counts" in result["columns"][0]) == has_bins == ("no histograms" not in str(result["notes"]))
+
+
 def test_sites_have_different_keys_for_their_further_rows(tmp_path):
     found = set()
     for name in "xyz":

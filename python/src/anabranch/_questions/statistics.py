@@ -95,7 +95,7 @@ class Statistics:
                           functools.partial(self._present, each)) for each in asked])
         chosen = {each.name: own for each, own in zip(asked, selection.columns, strict=True) if own.parts}
         cuts = order_statistics.cuts_for(2 * len(PERCENTILES) * sum(not each.categories for each in asked))
-        ordered = Spool(self._folder)
+        ordered, is_near = Spool(self._folder), selection.is_near(limits)
 
         def described(column: Column) -> Program[Document]:
             if column.name not in chosen:
@@ -105,7 +105,7 @@ class Statistics:
             if column.categories:
                 return (yield from _categorical(column, values, limits))
             _, own = yield from summaries.summaries([_sorted(values, ordered, column.name)], PERCENTILES,
-                                                    limits, cuts, column.edges)
+                                                    limits, cuts, None if is_near else column.edges)
             return {"count": own.size, **_numbers(own), **(own.histogram or {})}
 
         steps: list[Program[Any]] = [self._other_units(limits, chosen),
@@ -116,6 +116,9 @@ class Statistics:
                  for column, own in zip(columns, found, strict=True)]
         notes = [*without_other_units(self._preparation, differing, found), *_notes(found, chosen, limits),
                  *selection.facts["notes"]]
+        if is_near and not all(each.categories for each in asked):
+            notes.append("there are no histograms, because they would differ from those of the whole table "
+                         "or of an earlier answer by single rows")
         if empty:
             notes.append(f"{cohort.having(empty)} no row that meets the criteria, or fewer than "
                          "privacy.min_rows, so the statistics rest on the other sites")

@@ -29,6 +29,7 @@ from anabranch._questions.analyses.definition import (
 from anabranch._questions.analyses.distributions import LEAST_P, chi2_tail, critical_value, two_sided
 from anabranch._questions.analyses.site_intercepts import without_intercepts
 from anabranch._questions.disclosure.cohort import having
+from anabranch._questions.disclosure.flow_chart import shown
 from anabranch._questions.disclosure.limits import listed
 from anabranch._questions.totals import flow
 from anabranch._tables.preparation import SITE
@@ -234,7 +235,7 @@ def _coefficients(fit: Document, ratio: str | None, df: int | None = None) -> Do
 
 
 def _rows(fit: Document) -> list[list[Any]]:
-    return [["rows", fit["nobs"]], ["incomplete rows dropped", fit["dropped"][0]]]
+    return [["rows", fit["nobs"]], ["incomplete rows dropped", shown(fit["dropped"][0])]]
 
 
 def _errors(analysis: Analysis, fit: Document) -> str:

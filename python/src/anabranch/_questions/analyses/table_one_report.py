@@ -16,6 +16,7 @@ from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.distributions import chi2_tail, f_tail
 from anabranch._questions.analyses.forest_plot import p_text
 from anabranch._questions.analyses.table_one import groups_of
+from anabranch._questions.disclosure.flow_chart import shown
 from anabranch._questions.disclosure.limits import FEWEST_SITES, listed
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._questions.totals.summary import SUPPRESSED
@@ -61,9 +62,10 @@ def report(analysis: Analysis, fit: Document) -> Document:
         missing = [None if count is None else size - count for size, count in zip(sizes, known, strict=True)]
         if any(each != 0 for each in missing):
             lines.append((f"{name}, missing", list(map(_share, missing, sizes, strict=True))))
-        shown = {"SMD": "" if tests["smd"] is None else f"{tests['smd']:.3f}", "p": p_text(tests["pvalue"])}
+        compared = {"SMD": "" if tests["smd"] is None
+                    else f"{tests['smd']:.3f}", "p": p_text(tests["pvalue"])}
         table += [{"variable": label, **dict(zip(titles, cells, strict=True)),
-                   **(shown if groups and not at else {})}
+                   **(compared if groups and not at else {})}
                   for at, (label, cells) in enumerate(lines)]
         marks += [_changes(fit, stored, label == f"{name}, {MEDIAN}") for label, _ in lines]
         *own, overall = ({"missing": absent, **each} for absent, each in zip(missing, numbers, strict=True))
@@ -75,7 +77,7 @@ def report(analysis: Analysis, fit: Document) -> Document:
     blank = dict.fromkeys(["variable", *titles, *["SMD", "p"] * bool(groups)], "")
     if any(marks):  # an exported table is read without the warnings
         table = [row | {"approximate": mark} for row, mark in zip(table, marks, strict=True)]
-    facts = [["rows", fit["nobs"]], *([["rows without a group", fit["dropped"][0]],
+    facts = [["rows", fit["nobs"]], *([["rows without a group", shown(fit["dropped"][0])],
                                        ["tests", "Pearson's chi-squared, and Welch's test of means"]]
                                       * bool(groups))]
     facts += [["Fisher's exact test", listed(exact)]] if exact else []

@@ -23,6 +23,7 @@ from anabranch._questions.totals.program import Program, Request, counts, togeth
 from anabranch._questions.totals.small_cells import is_small
 
 MOST_ATTEMPTS = 10
+LARGE = 20  # times the limit
 _NO_ROWS = Answer(0, [NEVER], digest=digest_of(0))
 Share = tuple[int, int]  # the fewest and the most rows that a site leaves out
 
@@ -151,12 +152,14 @@ class CloseAnswers:
             if all(shares):
                 break
             low, high = -(-least // sites), 2 * least // sites
-            total, = yield Request("whether the site can leave out further rows", [counts(seat.slots([
-                not share and each.bits.bit_count() >= high + self._limits.own
-                for each, share in zip(groups, shares, strict=True)]))])
+            # A large site goes first, because the rows would be a noticeable share of a small one.
+            own = [0 if share else (size >= high + self._limits.own) * (1 + (size >= LARGE * least))
+                   for size, share in zip((each.bits.bit_count() for each in groups), shares, strict=True)]
+            total, = yield Request("whether the site can leave out further rows", [counts(seat.slots(own))])
             for index, able in enumerate(total.reshape(len(seat.sites), -1).T):
-                if len(chosen := np.flatnonzero(able)[:sites].tolist()) == sites:
-                    shares[index] = (low, high) if seat.position in chosen else (0, 0)
+                if np.count_nonzero(able) >= sites:
+                    is_chosen = seat.position in np.argsort(-able, kind="stable")[:sites].tolist()
+                    shares[index] = (low, high) if is_chosen else (0, 0)
         return shares
 
     def _own_further(self, whole: RowSet, groups: Sequence[RowSet], further: Sequence[int],

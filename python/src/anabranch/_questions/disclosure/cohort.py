@@ -24,6 +24,8 @@ from anabranch._questions.totals import units
 from anabranch._questions.totals.program import Program, Request, counts, together
 from anabranch._tables.preparation import Preparation
 
+NEAR = 4  # times the limit
+
 
 @dataclasses.dataclass(frozen=True)
 class Cohort:
@@ -97,6 +99,11 @@ class Selection(NamedTuple):
     rows: Chosen
     columns: list[Chosen]
     facts: Document
+
+    def is_near(self, limits: Limits) -> bool:
+        """Whether so few rows lie between this and another answer that fine bins would show each of them."""
+        excluded = sum(each["excluded"] or 0 for each in self.facts.get("flow", ()))
+        return limits.pooled > 1 and (self.rows.has_further or 0 < excluded < NEAR * limits.pooled)
 
 
 def empty_sites(cohort: Cohort, limits: Limits) -> Program[list[str]]:

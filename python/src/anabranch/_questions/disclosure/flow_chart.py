@@ -42,6 +42,10 @@ class Flow(NamedTuple):
                     [0] * sum(len(each.values) for each in preparation.criteria))
 
 
+def shown(dropped: int | None) -> int | str:
+    return "merged or suppressed" if dropped is None else dropped
+
+
 def further_text(limits: Limits, what: str) -> str:
     least = limits.pooled
     return (f"{least} or more further {what} were left out at some sites" if limits.terms.is_exposed
