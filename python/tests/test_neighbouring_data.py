@@ -58,9 +58,9 @@ class NeighbouringDataTest(unittest.TestCase):
             self.skipTest(missing)
         uploads: list[list[tuple[int, int]]] = []
 
-        def record(update: Any, segments: Any, encode: Any, most: int, leading: Any) -> Any:
+        def record(update: Any, segments: Any, encode: Any, most: int, leading: Any, last: Any) -> Any:
             uploads.append([(each["segment"], len(each["values"])) for each in (*leading, *segments)])
-            return each_record(update, segments, encode, most, leading)
+            return each_record(update, segments, encode, most, leading, last)
 
         for (by, kind), has_rare_row in itertools.product(
                 [("job", "plain"), ("clients", "masked"), ("training", "plain")], [False, True]):

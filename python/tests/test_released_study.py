@@ -54,5 +54,11 @@ def test_training_ends_as_it_does_undisturbed_and_statistics_are_asked_again(tmp
         np.testing.assert_allclose(found["mean"], rows.mean(0), rtol=1e-9)
         np.testing.assert_allclose(found["std"], rows.std(0, ddof=1), rtol=1e-9)
         released = json.loads((FIXTURE / "statistics.json").read_text())["columns"]
-        for name in "count", "mean", "variance", "edges", "counts":
-            assert list(found[name]) == [column[name] for column in released]
+        assert list(found["count"]) == [column["count"] for column in released]
+        for name in "mean", "variance":  # the order of a site's rows rounds the last digit
+            np.testing.assert_allclose(found[name], [column[name] for column in released], rtol=1e-15)
+        # Release 0.3 showed bins of one row.
+        first = found.iloc[0]
+        bins = [first["below"], *first["counts"], first["above"]]
+        assert 1 in released[0]["counts"] and sum(bins) == len(rows)
+        assert min(count for count in bins if count) >= 5
