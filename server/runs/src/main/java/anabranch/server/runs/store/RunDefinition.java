@@ -92,7 +92,7 @@ public record RunDefinition(
   }
 
   /** Whether its sites say when it ends, and whether it has a result. Others have a round limit. */
-  public boolean isProgramOfSums() {
+  public boolean runsProgramOfSums() {
     return !task.equals(TRAINING) && effective.getOrDefault("round.limit", "0").equals("0");
   }
 

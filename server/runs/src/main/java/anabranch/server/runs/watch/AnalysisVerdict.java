@@ -20,7 +20,7 @@ final class AnalysisVerdict {
    * @param digest of the final model, which has been stored with the sums
    */
   static String failureOf(Run run, Scores scores, String digest) throws IOException {
-    if (!run.definition().isProgramOfSums()
+    if (!run.definition().runsProgramOfSums()
         || run.status().outcome() != RunStatus.State.FINISHED
         || scores.hasTotals() && !scores.hasError()) {
       return null;
