@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """The shared Cox baseline merges times. These tests compare it with lifelines on the exact times."""
 
+import itertools
 import re
 import warnings
 
@@ -11,8 +12,10 @@ from tiers import size
 
 from anabranch import AnabranchError
 from anabranch._questions.analyses import cox
-from anabranch._questions.analyses.shared_times import shared_times
-from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
+from anabranch._questions.analyses.shared_times import hides_censored, merged_times
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._questions.totals.small_cells import is_small
 
 lifelines = pytest.importorskip("lifelines")
 TERMS = ["arm", "age", "marker"]
@@ -75,24 +78,44 @@ def cohort(random, rows, censored, resolution=1, strength=1, pattern="random"):
     return table.assign(days=np.ceil(observed / resolution) * resolution, died=died * 1)
 
 
-def test_a_few_patients_who_are_lost_early_do_not_change_the_hazard_ratio():
-    random, arm = np.random.default_rng(1), np.arange(2000) % 2
-    death, last_seen = np.ceil(random.exponential(120 * 2.0**arm)), np.full(2000, 730.0)
+def test_two_patients_who_are_lost_early_do_not_change_the_hazard_ratio():
+    random, arm = np.random.default_rng(1), np.arange(300) % 2
+    death, last_seen = np.ceil(random.exponential(120 * 2.0**arm)), np.full(300, 730.0)
     last_seen[:2] = random.integers(1, 120, 2)
     death[:2] = np.maximum(death[:2], last_seen[:2] + 1)
     rows = pd.DataFrame({"arm": arm, "days": np.minimum(death, last_seen), "died": (death <= last_seen) * 1})
     found = shared(rows, terms=["arm"])
-    assert distance(found, rows) < max(found._fit["shifts"]) < 0.5 and not found.notes
+    assert np.exp(found.params["arm"]) == pytest.approx(0.43, abs=0.01)
+    assert distance(found, rows) < 0.1 and not found.notes
     assert f"106 times up to 730, merged into {len(found.times)} with at least 5 events" in found.summary()
 
 
-@pytest.mark.parametrize("censored", [1, 4])
-def test_a_few_censored_rows_are_refused_because_the_rows_less_the_events_would_count_them(censored):
+@pytest.mark.slow
+@pytest.mark.parametrize("pattern", ["early", "at the end"])
+@pytest.mark.parametrize("censored", range(7))
+def test_any_number_of_censored_rows_can_be_fitted(censored, pattern):
+    rows = cohort(np.random.default_rng(censored), 400, censored / 400, pattern=pattern)
+    found = shared(rows)
+    assert distance(found, rows) < 0.5 and not found.notes
+    events = dict(found._document["facts"])["events"]
+    assert found.nobs == 400 and (events == 400 - censored or censored and "suppressed" in events)
+    assert not 0 < 400 - sum(found._fit["events_by_time"]) < 5
+
+
+def test_a_category_that_only_a_few_censored_rows_have_is_refused():
+    rows = cohort(np.random.default_rng(5), 200, 0.01)
+    with pytest.raises(AnabranchError, match="fewer than 5 rows of all sites are set apart by 'arm'"):
+        shared(rows.assign(arm=1 - rows["died"]))
+
+
+def test_a_few_censored_rows_that_would_move_the_fit_as_events_are_refused():
+    rows = cohort(np.random.default_rng(5), 200, 0)
+    rows.loc[rows.nlargest(4, "marker").index, ["days", "died"]] = 1, 0
     with pytest.raises(AnabranchError, match="fewer than 5 rows of all sites are set apart by 'died'"):
-        shared(cohort(np.random.default_rng(censored), 400, censored / 400))
+        shared(rows)
 
 
-def random_cases(count):
+def random_cases(count, limits=None):
     """is_fine: whether the times and the grid are weekly or finer, and there are 100 events"""
     random, cases = np.random.default_rng(93), []
     for _ in range(count):
@@ -102,10 +125,10 @@ def random_cases(count):
                       strength := random.choice([0, 1, 1, 2.5]),
                       random.choice(["random", "at the end", "early", "by arm"]))
         every = max(random.choice([1, 7, 7, 7, 30, 91]), np.ceil(rows["days"].max() / 19_000))
-        found = shared_or_none(rows, every, random.choice([3, 10]))
+        found = shared_or_none(rows, every, random.choice([3, 10]), limits=limits)
         assert found is None or not found.notes
         cases.append({"distance": distance(found, rows) if found else np.nan, "is_refused": not found,
-                      "strength": strength, "rows": len(rows),
+                      "strength": strength,
                       "is_fine": max(every, resolution) <= 7 and rows["died"].sum() >= 100})
     return pd.DataFrame(cases)
 
@@ -113,34 +136,28 @@ def random_cases(count):
 @pytest.mark.slow
 def test_the_fit_is_close_to_that_on_the_exact_times_or_absent():
     given = random_cases(20).query("not is_refused")
-    assert len(given) >= 3 and given["distance"].max() < 0.5
+    assert len(given) >= 10 and given["distance"].max() < 0.5
 
 
 @pytest.mark.full
-def test_no_result_of_a_thousand_cohorts_is_half_a_standard_error_off():
+def test_at_most_one_case_in_twenty_with_weekly_times_is_refused():
     cases = random_cases(1000)
     given, fine = cases.query("not is_refused"), cases.query("is_fine")
     print(f"{len(given)} results are at most {given['distance'].max():.2f} standard errors off. With fine "
-          "times:", fine.groupby([fine["strength"] > 1, fine["rows"] > 1000]).agg(
+          "times:", fine.groupby(fine["strength"] > 1).agg(
               {"distance": ["size", "median", "max"], "is_refused": "sum"}), sep="\n")
     assert given["distance"].max() < 0.5
-    assert fine.query("strength <= 1 and rows > 1000")["is_refused"].mean() < 1 / 2
+    # With the strongest effects, many fits come close enough to the limit to be refused too.
+    assert len(fine) >= 300 and fine["is_refused"].mean() <= 1 / 10
+    assert fine.query("strength <= 1")["is_refused"].mean() <= 1 / 20
 
 
 @pytest.mark.slow
-def test_sites_that_are_too_small_to_rank_their_events_still_see_the_rounding(monkeypatch):
+def test_a_coarse_grid_does_not_move_the_fit_of_many_tiny_sites(monkeypatch):
+    """Rounding these times up to the grid would move it by over half a standard error."""
+    monkeypatch.setattr(cox, "LARGE_SHARE", 1)
     rows = cohort(np.random.default_rng(7), 200, 0, strength=2.5)
-    true, estimated = refused_shift(rows, monkeypatch, 42, sites=50)
-    assert estimated > true > 0.5
-
-
-def test_the_unknown_order_of_different_sites_events_is_a_reason_to_refuse(monkeypatch):
-    """No site has enough events in a merged time to see this shift itself."""
-    rows = cohort(np.random.default_rng(4), 110, 0)
-    true, _ = refused_shift(rows, monkeypatch, 1, sites=10)
-    monkeypatch.setattr(cox, "DEVIATIONS", 0)
-    monkeypatch.setattr(cox, "MARGIN", 1)
-    assert true > 0.5 > max(shared(rows, 1, sites=10)._fit["shifts"])
+    assert distance(shared(rows, 42, sites=50), rows) < 0.5
 
 
 def test_a_time_with_a_large_share_of_the_events_is_an_error_unless_it_was_recorded_so():
@@ -152,51 +169,89 @@ def test_a_time_with_a_large_share_of_the_events_is_an_error_unless_it_was_recor
 
 
 @pytest.mark.parametrize("limits", [Limits(), Limits(5)])
-def test_the_estimated_shift_is_near_the_true_one(limits, monkeypatch):
+def test_the_estimated_shift_is_near_the_true_one_before_the_correction(limits, monkeypatch):
     rows = cohort(np.random.default_rng(3), 5000, 0.3, strength=3, pattern="by arm")
     true, estimated = refused_shift(rows, monkeypatch, 30, limits=limits)
-    assert true > 0.5 and estimated / cox.MARGIN == pytest.approx(true, rel=0.3)
+    monkeypatch.setattr(MergedLikelihood, "drift", lambda likelihood: np.zeros(len(TERMS)))
+    uncorrected = distance(shared(rows, 30, limits=limits), rows)
+    assert estimated > true > 0.5 and estimated == pytest.approx(uncorrected, rel=0.3)
 
 
-@pytest.mark.parametrize("least", [5, 20])
-def test_the_errors_are_near_those_on_the_exact_times(least):
-    rows = cohort(np.random.default_rng(4), 3000, 0.3, pattern="at the end")
+@pytest.mark.parametrize("least", [5, 40])
+def test_the_likelihood_and_the_errors_are_near_those_on_the_exact_times(least):
+    rows = cohort(np.random.default_rng(4), 3000, 0.01)
     found, exact = shared(rows, 1, min_events=least), exact_fit(rows, TERMS)
-    assert min(found._fit["events_by_time"]) >= least and sum(found._fit["events_by_time"]) == 2100
-    assert found.llf == pytest.approx(exact.log_likelihood_, abs=2)
+    assert found.llf == pytest.approx(exact.log_likelihood_, abs=1)
     np.testing.assert_allclose(found.bse, exact.standard_errors_, 0.01)
 
 
 @pytest.mark.parametrize("seed", range(size(12, full=300)))
-def test_every_sum_by_time_is_of_five_rows_from_three_sites(seed):
-    random, veto = np.random.default_rng(seed), [None, None, 5][seed % 3]
-    times = random.integers(2, 60)
-    sites = [np.stack([np.minimum(random.geometric(4 / (4 + times), rows), times) - 1,
-                       np.arange(rows) % random.integers(2, 4) > 0]) for rows in (20, 30, 80, 200)]
-    slots = {}
+def test_no_combination_of_the_sums_is_of_fewer_than_five_rows(seed):
+    """Heavy ties leave the fewest unknowns, so most times here have many events, and a few further rows."""
+    random, veto, weights = np.random.default_rng(seed), [None, None, 3][seed % 3], []
+    times = random.integers(2, 7)
+    cells = random.choice([0, 0, 9, 12, 20], (2, times)) * [[seed % 2], [1]]
+    cells[0, -1] += 20 * bool(veto)  # a site refuses a few censored rows of its own
+    cells[1, random.integers(times)] = 30
+    for _ in range(random.integers(1, 5)):
+        cells[random.integers(2), random.integers(times)] += random.integers(1, 3)
+    died, days = np.repeat(np.indices(cells.shape).reshape(2, -1), cells.ravel(), axis=1)
+    rows = np.column_stack([days + 1.0, died])[random.permutation(len(days))]
 
-    def merge(limits, own):
-        own = own[:, :0] if limits.seat.name is None else own
-        found = yield from shared_times(own[0], own[1] * 1.0, times, 5, limits)
-        slots[limits.seat.name] = found.slots
-        return found.events, found.at_risk
+    def fit(limits, own):
+        times, events = (own[:0] if limits.seat.name is None else own).T
+        events = np.ones(len(times)) if (yield from hides_censored(events, limits)) else events
+        merged = yield from merged_times(grid := np.arange(1.0, 8), times, events, 5, limits)
+        likelihood = MergedLikelihood(np.ones((len(times), 1)), grid, times, events, events < 0, merged)
+        # Besides the risk sums, everybody knows all rows, and the events of each merged time.
+        ended = events[:, None] * np.eye(len(merged.ends))[np.searchsorted(grid[merged.ends], times)]
+        weights.extend([*likelihood._exposure(unit), 1, *own_events]
+                       for unit, own_events in zip(np.eye(len(times)), ended, strict=True))
+        sites.extend([limits.seat.name] * len(times))
+        assert not is_small(ended.sum(axis=0), veto or 1).any()
+        return merged.events
 
-    events, at_risk = pooled(merge, sites, Limits(veto))
-    cells = np.array([np.bincount(2 * slots[f"site {index:03}"] + own[1], minlength=2 * len(events))
-                      for index, own in enumerate(sites)])
-    assert cells.sum(axis=0)[1::2].tolist() == events.tolist() and at_risk[0] == 330
-    used = cells[:, cells.any(axis=0)]
-    assert used.sum(axis=0).min() >= 5 and (used > 0).sum(axis=0).min() >= 3
-    assert used[used > 0].min() >= (veto or 1)
+    sites = []
+    assert pooled(fit, np.array_split(rows, 3), Limits(veto)).min() >= 5
+    # A set of rows can be told apart if the other rows leave a combination of the sums unknown.
+    weights, sites = np.array(weights), np.array(sites)
+    rank = np.linalg.matrix_rank(weights, 1e-9)
+    assert all(weights[sites == each].any(axis=0).all() for each in set(sites))
+    classes, sizes = np.unique(weights.round(9), axis=0, return_counts=True)
+    leverage = np.square(np.linalg.svd(classes, full_matrices=False)[0][:, :rank]).sum(axis=1)
+    small = [each for each in np.argsort(-leverage) if sizes[each] < 5][:14]
+    for chosen in itertools.chain(*(itertools.combinations(small, count) for count in range(1, 5))):
+        others = np.delete(classes, chosen, axis=0)
+        assert sizes[list(chosen)].sum() >= 5 or np.linalg.matrix_rank(others, 1e-9) == rank, cells
 
 
-def test_the_estimate_of_the_shift_is_not_summed_if_it_would_show_a_row():
-    rows = cohort(np.random.default_rng(6), 900, 0, resolution=100).query("days <= 400").copy()
-    rows.iloc[0, rows.columns.get_loc("days")] = 350
-    assert shared(rows, 100)._fit["shifts"] == [0, 0, 0]
-    rows["days"] -= 1  # now all rows are rounded, and only one differs from the others of its time
-    with pytest.raises(AnabranchError, match="an estimate of their effect would rest on fewer than 5 rows"):
-        shared(rows, 100)
+def test_times_that_pass_as_they_are_recorded_need_censored_rows_that_pass_between_them():
+    rows = cohort(np.random.default_rng(6), 1500, 0, strength=0)
+    rows = rows.assign(days=30 * (np.arange(1500) % 10 + 1), died=1 * (np.arange(1500) % 10 < 9))
+    assert shared(rows, 30)._fit["shifts"] == [0, 0, 0]
+    rows.loc[rows.index[0], ["days", "died"]] = 60, 0
+    assert min(shared(rows, 30)._fit["shifts"]) > 0
+
+
+@pytest.mark.slow
+def test_without_limits_the_fit_is_typically_a_few_hundredths_of_a_standard_error_off():
+    fine = random_cases(size(20, full=200), NO_LIMITS).query("is_fine and strength <= 1")
+    print(fine.describe())
+    assert fine["distance"].median() < 0.05 and not fine["is_refused"].any()
+
+
+def test_a_site_without_events_in_a_merged_time_does_not_show_its_few_censored_rows():
+    days, died = np.arange(1.0, 61), np.ones(60)
+    sites = [np.column_stack([days, died])] * 3 + [np.array([[3.0, 0]] + [[60.0, 0]] * 9)]
+
+    def ends(limits, own):
+        own = own[:0] if limits.seat.name is None else own
+        return (yield from merged_times(days, *own.T, 5, limits)).ends
+
+    assert len(pooled(ends, sites)) > 10
+    assert pooled(ends, sites, [*[Limits()] * 3, Limits(5)]).tolist() == [59]
+    with pytest.raises(AnabranchError, match="sets fewer than 5 of this site's rows apart"):
+        pooled(ends, sites, Limits(is_masked=False))
 
 
 def test_a_site_with_min_cell_changes_no_count():

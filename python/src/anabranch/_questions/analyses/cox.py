@@ -4,7 +4,6 @@
 from __future__ import annotations
 
 import functools
-import math
 from collections.abc import Callable
 
 import numpy as np
@@ -17,21 +16,22 @@ from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, regressors
 from anabranch._questions.analyses.glm import require_many_clusters
 from anabranch._questions.analyses.kaplan_meier import follow_up, on_grid
+from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.newton import Evaluation, newton, product
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
-from anabranch._questions.analyses.rounding import Merged
 from anabranch._questions.analyses.rows import Memory, Rows
-from anabranch._questions.analyses.shared_times import shared_times
+from anabranch._questions.analyses.shared_times import hides_censored, merged_times, recorded_times
 from anabranch._questions.disclosure.isolation import column_of
-from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.limits import MOST_ROWS, Limits
 from anabranch._questions.disclosure.relations import View
 from anabranch._questions.totals.program import FitError, Program, Request, add_reals, counts
 from anabranch.errors import AnabranchError
 
 MAX_RISK_VALUES = 200_000  # times × coefficients of a shared baseline
 LARGEST_SHIFT = 0.5  # in standard errors
-MARGIN = 2  # the true shift can be twice its estimate
-DEVIATIONS = 3  # of the part of a shift that no site can compute
+SHIFT_UNITS = 1000  # per standard error, in a comparison
+MARGIN = 1.5  # the error that a correction leaves, as a multiple of it
+DEVIATIONS = 1.5  # of the part of a shift that no site can compute
 SHIFTS = "the effect of rounded and merged times on the score"
 
 
@@ -84,40 +84,62 @@ def _whole(analysis: Analysis, design: Design, times: Array, events: Array) -> V
 
 
 def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> Program[Document]:
-    """Fits the model on merged times, and estimates how far those have moved each coefficient."""
-    grid, (times, events) = np.array(analysis["times"]), follow_up(analysis, rows)
-    exact, events = on_grid(times, events, grid)
-    whole = _whole(analysis, design, times, events)
-    design.require_own({analysis["event"]: events}, [whole])
-    # The rows of an interval have one weight in every sum, so the check of all sites leaves out the time.
-    yield from design.count({analysis["event"]: events}, [whole._replace(responses=whole.responses[1:])])
-    require_events(analysis, not (yield from limits.is_below(np.array([events.sum()]), 1))[0])
-    shared = yield from shared_times(exact, events, len(grid), analysis["min_events"], limits)
-    if shared.at_risk[1] < design.rows:  # some rows are in no risk set, and so hide nobody
-        summed = View(design.terms, whole.responses[1:], np.flatnonzero(shared.slots))
-        limits.require_own_design(summed)
-        yield from design.require_pooled(summed)
-    yield from design.standardize({}, lambda part: 1.0 * (shared.slots[part] > 0))
-    likelihood = PartialLikelihood(design.matrix(slice(None)), shared.slots, events, len(shared.ends),
-                                   shared.events)
-    evaluate = functools.partial(likelihood.evaluate, state=[design.means, design.deviations, shared.events])
-    fit, _, covariance = yield from solve(design, evaluate, int(shared.events.sum()), "constant")
-    fit |= {"times": grid[shared.ends[1:]].tolist(), "events_by_time": shared.events[1:].tolist()}
-    merged = Merged(likelihood.baseline(), shared, np.append(-np.inf, fit["times"]),
-                    np.minimum(times, grid[-1]), events)
-    moved = np.array([merged.moved_rows()])
-    # No sum may show a few moved rows, and so few do not matter.
-    if (yield from limits.is_below(moved, limits.pooled))[0]:
+    """Fits the model on the recorded times if their sums pass, and otherwise on merged ones."""
+    grid, (times, recorded) = np.array(analysis["times"], float), follow_up(analysis, rows)
+    times, recorded = np.minimum(times, grid[-1]), on_grid(times, recorded, grid)[1]
+    design.require_own({analysis["event"]: recorded}, [_whole(analysis, design, times, recorded)])
+    require_events(analysis, not (yield from limits.is_below(np.array([recorded.sum()]), 1))[0])
+    is_hidden = yield from hides_censored(recorded, limits)
+    events = np.ones(len(times)) if is_hidden else recorded
+    # No sum has the times themselves, so the check of all sites leaves them out.
+    view = View(design.terms, [column_of(analysis["event"], events)], np.arange(len(times)))
+    yield from design.count({analysis["event"]: events}, [view])
+    choice = grid, times, events, analysis["min_events"], limits
+    if found := None if is_hidden else (yield from recorded_times(*choice)):
+        ends, ties = found
+        x = yield from _standardized(design, view, (events > 0) | (times >= grid[ends[0]]), limits)
+        efron = PartialLikelihood(x, np.searchsorted(grid[ends], times, "right"), events, len(ends) + 1,
+                                  np.append(0, ties))
+        fit, _ = yield from _by_time(design, efron, grid[ends], ties)
         return fit | {"shifts": [0.0] * len(design.names)}
-    if not (yield from limits.passes(np.append(moved, merged.rows_apart()))).all():
-        raise too_coarse([f"an estimate of their effect would rest on {limits.rule}"])
-    score, variance = yield from add_reals(SHIFTS, [merged.score_change(max(limits.pooled, limits.own)),
-                                                    merged.unknown_order()])
-    fit["shifts"] = (MARGIN * np.abs(product(covariance, score)) / np.sqrt(covariance.diagonal())
-                     + DEVIATIONS * math.sqrt(variance / fit["events"])).tolist()
-    if causes := coarseness(fit, LARGEST_SHIFT):
+    merged = yield from merged_times(*choice)
+    first = grid[np.argmax(np.cumsum(merged.spread[1]) >= 1)]
+    x = yield from _standardized(design, view, (events > 0) | (times >= first), limits)
+    likelihood = MergedLikelihood(x, grid, times, events, events > recorded, merged)
+    fit, covariance = yield from _by_time(design, likelihood, grid[merged.ends], merged.events)
+    drift, variance = yield from add_reals(SHIFTS, [likelihood.drift(),
+                                                    likelihood.scatter(covariance, limits.pooled)])
+    # The correction for the drift is linear, so it falls short in a wide merged time.
+    step, errors = product(covariance, drift), np.sqrt(covariance.diagonal())
+    shifts = (MARGIN * np.abs(step) + DEVIATIONS * np.sqrt(variance)) / errors
+    fit |= {"params": (fit["params"] + step / design.deviations).tolist(), "shifts": shifts.tolist()}
+    if causes := coarseness(fit | {"times": grid, "events_by_time": merged.spread[1]}, LARGEST_SHIFT):
         raise too_coarse(causes)
-    return fit
+    if not is_hidden:
+        return fit
+    # The effect of the censored rows is a sum of their values, so it is only compared with what is left.
+    effect = likelihood.hidden_score() @ covariance / errors
+    units = np.rint(np.clip([effect, -effect], -1000, 1000) * SHIFT_UNITS)
+    left = np.ceil((LARGEST_SHIFT - shifts) * SHIFT_UNITS).astype(np.int64)
+    if not (yield from limits.is_below(units, left, -MOST_ROWS)).all():
+        raise limits.pooled_refusal(repr(analysis["event"]), by_sites=True)
+    return fit | {"shifts": [LARGEST_SHIFT] * len(shifts), "hides_censored": True}
+
+
+def _standardized(design: Design, view: View, has_weight: Array, limits: Limits) -> Program[Array]:
+    """Rows that leave before the first event hide nobody, so the others must pass the checks without them."""
+    if not (yield from limits.is_below(np.array([(~has_weight).sum()]), 1))[0]:
+        limits.require_own_design(summed := view._replace(rows=np.flatnonzero(has_weight)))
+        yield from design.require_pooled(summed)
+    yield from design.standardize({}, lambda part: 1.0 * has_weight[part])
+    return design.matrix(slice(None))
+
+
+def _by_time(design: Design, likelihood: MergedLikelihood | PartialLikelihood, times: Array, ties: Array
+             ) -> Program[tuple[Document, Array]]:
+    evaluate = functools.partial(likelihood.evaluate, state=[design.means, design.deviations, ties])
+    fit, _, covariance = yield from solve(design, evaluate, int(ties.sum()), "constant")
+    return fit | {"times": times.tolist(), "events_by_time": ties.tolist()}, covariance
 
 
 def too_coarse(causes: list[str]) -> FitError:

@@ -10,7 +10,6 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.newton import Evaluation, symmetric, upper
-from anabranch._questions.analyses.rounding import Baseline
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 
 EVENTS_AT_ONCE = 1 << 18
@@ -49,15 +48,7 @@ class PartialLikelihood:
         """For a shared baseline."""
         eta, risk, leaving, tied = self._risks(beta)
         leaving, tied = yield from add_reals("risk sums by time", [leaving, tied], beta, WIDE_BITS)
-        sets = self._sets(risk, leaving, tied)
-        with np.errstate(all="ignore"):
-            _, hazard, tied_hazard, plain, mixed, _ = sets.efron
-            means = (sets.at_risk.T * plain - sets.tied.T * mixed) / np.where(hazard > 0, hazard, 1)
-        self._last = Baseline(self._x[:, 1:], risk, hazard, tied_hazard, means.T)
-        return (yield from add_up(self._terms(eta, risk, sets), beta, state))
-
-    def baseline(self) -> Baseline:
-        return self._last
+        return (yield from add_up(self._terms(eta, risk, self._sets(risk, leaving, tied)), beta, state))
 
     def terms(self, beta: Array) -> list[Any]:
         """The loss, the score and the information of a stratum."""

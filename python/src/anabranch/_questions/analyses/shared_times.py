@@ -1,9 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Merges the times of a shared Cox baseline, so that each of its sums by time is of cells that pass.
-
-The events and the censored rows are divided into intervals separately, because either can be sparse. The
-events of an interval are tied, and the censored rows of an interval leave the risk set together.
-"""
+"""Chooses the times of a shared Cox baseline, so that each of its sums by time rests on rows that pass."""
 
 from __future__ import annotations
 
@@ -12,77 +8,108 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._base.vectors import Array
+from anabranch._questions.disclosure.life_tables import life_table
 from anabranch._questions.disclosure.limits import MOST_ROWS, Limits
 from anabranch._questions.totals.program import FitError, Program, Request, counts
 
+ROWS_PER_HIDDEN = 15  # for each censored row that counts as an event, unless those are only a few
+LAST_QUANTILES = 6
 
-class SharedTimes(NamedTuple):
-    """The merged times, after one without events for the rows that are in no risk set.
 
-    ends: the index in the grid of each. events, at_risk: of all sites at each
-    cells: for each of the site's rows, the merged time that it lies in
-    slots: the last one at which it counts as at risk
+class MergedTimes(NamedTuple):
+    """ends: the last index in the grid of each merged time. events: of all sites in each
+
+    spread: the estimated censored rows and events at each time of the grid
+    quantiles: the last index at which each of `levels`, in ascending order, is still at risk
+    is_exact: whether the spread has the true counts, because no site has any limit
     """
 
     ends: Array
     events: Array
-    at_risk: Array
-    cells: Array
-    slots: Array
+    spread: Array
+    levels: Array
+    quantiles: Array
+    is_exact: bool
 
 
-def shared_times(exact: Array, events: Array, size: int, least: int, limits: Limits) -> Program[SharedTimes]:
-    """exact: the index of each row's time in a grid of this size. least: the events of a merged time"""
-    is_event = events > 0
-    ends, ties = yield from _of_events(np.bincount(exact[is_event], minlength=size), least, limits)
-    cells = np.searchsorted(ends[:-1], exact)
-    slots = cells.copy()
-    slots[~is_event] = yield from _of_censored(exact[~is_event], np.sort(exact[is_event]), ends, size, limits)
-    leaving, = yield Request("counts by merged time", [counts(np.bincount(slots, minlength=len(ends)))])
-    return SharedTimes(ends, ties, np.cumsum(leaving[::-1])[::-1], cells, slots)
+def hides_censored(events: Array, limits: Limits) -> Program[bool]:
+    """Whether the censored rows count as events, because all rows less the events would show them."""
+    censored = np.array([np.count_nonzero(events == 0)])
+    if (yield from limits.passes(censored, vetoes=False))[0]:
+        return False
+    return bool((yield from limits.is_few(censored))[0] or (
+        yield from limits.is_below(ROWS_PER_HIDDEN * censored - len(events), 1, -MOST_ROWS))[0])
 
 
-def _of_events(own: Array, least: int, limits: Limits) -> Program[tuple[Array, Array]]:
-    starts = np.array([0, *(yield from limits.intervals(own))])
-    total, = yield Request("events by interval", [counts(np.diff(np.append(0, np.cumsum(own))[starts]))])
-    if total.sum() < least:
-        raise FitError(f"a shared baseline needs {least} events (min_events), and there are {total.sum()}")
+def recorded_times(grid: Array, times: Array, events: Array, least: int, limits: Limits
+                   ) -> Program[tuple[Array, Array] | None]:
+    """Returns the index and the events of each time, if Efron's method can use the times as they are.
+
+    least: the fewest events of a time
+    """
+    cells, is_event = np.searchsorted(grid, times), events > 0
+    if not (yield from _is_none(is_event & (grid[cells] != times), limits)):
+        return None
+    # Empty cells fail too, so that a failure does not show where a single row is.
+    own = np.bincount(cells[is_event], minlength=len(grid))
+    ends = np.flatnonzero((yield from limits.passes(own, if_empty=False)))
+    ends = ends[~(yield from limits.is_below(own[ends], least))]
+    if not (yield from _is_none(is_event & ~np.isin(cells, ends), limits)):
+        return None
+    slots = np.searchsorted(grid[ends], times[~is_event], "right")
+    passing = yield from limits.passes(np.bincount(slots, minlength=len(ends) + 1), if_empty=False)
+    if not (yield from _is_none(~passing[slots], limits)):
+        return None
+    total, = yield Request("events by time", [counts(own[ends])])
+    return ends, total
+
+
+def _is_none(rows: Array, limits: Limits) -> Program[bool]:
+    return bool((yield from limits.is_below(np.array([rows.sum()]), 1))[0])
+
+
+def merged_times(grid: Array, times: Array, events: Array, least: int, limits: Limits
+                 ) -> Program[MergedTimes]:
+    """Merges the intervals of the rows' survival curve until each has `least` events."""
+    slots = np.searchsorted(grid, times) + len(grid) * (events > 0)
+    cells: Array = np.bincount(slots, minlength=2 * len(grid)).reshape(2, -1)
+    table = yield from life_table(cells, limits)
+    if (total := sum(count for _, count in table.counts["events"])) < least:
+        raise FitError(f"a shared baseline needs {least} events (min_events), and there are {total}")
     # Merging from the end keeps the last times small, where few rows are at risk.
     ends, ties = list[int](), list[int]()
-    for end, count in zip(starts[:0:-1].tolist(), total[::-1].tolist(), strict=True):
+    for end, count in reversed(table.counts["events"]):
         if count and (not ties or ties[-1] >= least):
             ends, ties = [*ends, end - 1], [*ties, 0]
         if count:
             ties[-1] += count
     if ties[-1] < least:
         ends, ties = ends[:-1], [*ties[:-2], sum(ties[-2:])]
-    # The last interval reaches to the end of the grid, even if its events have one earlier time.
-    first = starts[starts <= ends[0]][-1]
-    single = np.flatnonzero((yield from limits.passes(own[first:ends[0] + 1], if_empty=False, vetoes=False)))
-    ends[0] = int(first + single[-1]) if single.size else ends[0]
-    return np.array([-1, *ends[::-1]]), np.array([0, *ties[::-1]])
+    last, totals = np.array([*ends[:0:-1], len(grid) - 1]), np.array(ties[::-1])
+    if limits.terms.has_vetoes:  # a site can have a few censored rows in a merged time, and no event
+        own = np.diff(np.cumsum(cells.sum(axis=0))[last], prepend=0)
+        kept = np.array((yield from limits.intervals(own)) or [len(own)]) - 1
+        last, totals = last[kept], np.diff(np.cumsum(totals)[kept], prepend=0)
+    if not limits.is_masked:
+        _require_untied(np.searchsorted(grid[last], times), times, events, limits)
+    levels = limits.pooled * np.arange(1, min(LAST_QUANTILES + 1, table.counts["rows"] // limits.pooled))
+    quantiles = yield from _last_reached(cells.sum(axis=0), levels, limits)
+    return MergedTimes(last, totals, table.spread, levels, quantiles, limits.is_off)
 
 
-def _of_censored(exact: Array, event_times: Array, ends: Array, size: int, limits: Limits) -> Program[Array]:
-    """An interval of censored rows is at risk at a merged time if most of them outlast half its events.
+def _require_untied(slots: Array, times: Array, events: Array, limits: Limits) -> None:
+    """Where a site has no event, a combination of its own sums can cancel the rows of one time."""
+    for slot in np.setdiff1d(slots, slots[events > 0]):
+        ties = np.unique(times[slots == slot], return_counts=True)[1]
+        limits.require_own("time", int(ties.sum() - ties.max()), "use baseline: stratified")
 
-    exact, event_times: the indices in the grid of the site's censored rows, and of its events in order
-    """
-    limits_of = np.array([0, *(yield from limits.intervals(np.bincount(exact, minlength=size)))])
-    cells = np.searchsorted(ends[:-1], exact)
-    first, reached, last = (np.searchsorted(event_times, each, "right")
-                            for each in (ends[cells - 1], exact, np.append(ends[:-1], size)[cells]))
-    # A site that has no event in a row's interval cannot tell, so the row has no vote.
-    votes = np.where(exact >= ends[cells], 1, np.sign(2 * reached - first - last))
-    # Each pair of an interval and a merged time that overlap needs a decision.
-    lowest, highest = (np.searchsorted(ends[:-1], each) for each in (limits_of[:-1], limits_of[1:] - 1))
-    widths = highest - lowest + 1
-    offsets, owners = np.cumsum(widths) - widths, np.repeat(np.arange(len(widths)), widths)
-    intervals = np.searchsorted(limits_of, exact, "right") - 1
-    pairs = offsets[intervals] + cells - lowest[intervals]
-    rows = np.bincount(pairs, minlength=len(owners))
-    running = np.append(0, np.cumsum(rows))
-    earlier, later = running[:-1] - running[offsets][owners], running[offsets + widths][owners] - running[1:]
-    is_at_risk = yield from limits.is_below(
-        earlier - later - np.bincount(pairs, votes, len(owners)).astype(np.int64), 0, -MOST_ROWS)
-    return np.asarray((lowest - 1 + np.bincount(owners, is_at_risk, len(widths)).astype(np.intp))[intervals])
+
+def _last_reached(leaving: Array, levels: Array, limits: Limits) -> Program[Array]:
+    """Finds the last time at which each number of rows is at risk. Only comparisons decide that."""
+    at_risk = np.cumsum(leaving[::-1])[::-1]
+    low, high = np.zeros(len(levels), np.int64), np.full(len(levels), len(leaving))
+    while (high - low > 1).any():
+        cuts = low[:, None] + (high - low)[:, None] * np.arange(17) // 16
+        place = (~(yield from limits.is_below(at_risk[cuts[:, 1:-1]], levels[:, None]))).sum(axis=1)
+        low, high = (cuts[np.arange(len(levels)), place + each] for each in (0, 1))
+    return low
