@@ -146,7 +146,12 @@ class MaskedRoundsITCase {
 
   @Test
   void roundOutlastsARestartWhileItIsUnmaskedAndNoLieGetsMoreThanItsSum() throws Exception {
-    begin("masked-restart", keys.settings(), "protection.opening-deadline=10min");
+    // With one word for each value, the test can correlate what the job sees with the update.
+    begin(
+        "masked-restart",
+        keys.settings(),
+        "protection.opening-deadline=10min",
+        "protection.bits=28");
     Announcement asking = await(news -> !news.opening().isEmpty());
     answer(1, asking);
     liesAreRefused(asking);
