@@ -13,7 +13,7 @@ from tiers import size
 from anabranch import AnabranchError
 from anabranch._questions.analyses import cox
 from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
-from anabranch._questions.analyses.shared_times import hides_censored, merged_times
+from anabranch._questions.analyses.shared_times import merged_times
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals.small_cells import is_small
 
@@ -21,10 +21,19 @@ lifelines = pytest.importorskip("lifelines")
 TERMS = ["arm", "age", "marker"]
 
 
-def shared(rows, every=7, sites=3, terms=TERMS, limits=None, **more):
+def divided(rows, sites):
     rows = rows.sample(frac=1, random_state=0)
     cuts = (len(rows) * np.linspace(0, 1, sites + 1) ** 2).astype(int)
-    return fitted({f"site-{index}": rows[cuts[index]:cuts[index + 1]] for index in range(sites)}, {
+    return {f"site-{index}": rows[cuts[index]:cuts[index + 1]] for index in range(sites)}
+
+
+def censored_rows_pass(rows, sites=3):
+    own = [(each["died"] == 0).sum() for each in divided(rows, sites).values()]
+    return not sum(own) or sum(own) >= 5 and np.count_nonzero(own) >= 3
+
+
+def shared(rows, every=7, sites=3, terms=TERMS, limits=None, **more):
+    return fitted(divided(rows, sites), {
         "kind": "cox", "time": "days", "event": "died", "terms": terms, "baseline": "shared",
         "times": {"every": every, "until": max(every, rows["days"].max())}, **more}, limits)
 
@@ -84,7 +93,7 @@ def test_two_patients_who_are_lost_early_do_not_change_the_hazard_ratio():
     last_seen[:2] = random.integers(1, 120, 2)
     death[:2] = np.maximum(death[:2], last_seen[:2] + 1)
     rows = pd.DataFrame({"arm": arm, "days": np.minimum(death, last_seen), "died": (death <= last_seen) * 1})
-    found = shared(rows, terms=["arm"])
+    found = shared(rows, sites=6, terms=["arm"])  # so that three of them have censored rows
     assert np.exp(found.params["arm"]) == pytest.approx(0.43, abs=0.01)
     assert distance(found, rows) < 0.1 and not found.notes
     assert f"106 times up to 730, merged into {len(found.times)} with at least 5 events" in found.summary()
@@ -92,14 +101,16 @@ def test_two_patients_who_are_lost_early_do_not_change_the_hazard_ratio():
 
 @pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["early", "at the end"])
-@pytest.mark.parametrize("censored", range(7))
-def test_any_number_of_censored_rows_can_be_fitted(censored, pattern):
+@pytest.mark.parametrize("censored", [0, 1, 4, 5, 6, 12, 20])
+def test_censored_rows_must_pass_because_the_rows_less_the_events_count_them(censored, pattern):
     rows = cohort(np.random.default_rng(censored), 400, censored / 400, pattern=pattern)
-    found = shared(rows)
-    assert distance(found, rows) < 0.5 and not found.notes
-    events = dict(found._document["facts"])["events"]
-    assert found.nobs == 400 and (events == 400 - censored or censored and "suppressed" in events)
-    assert not 0 < 400 - sum(found._fit["events_by_time"]) < 5
+    if censored_rows_pass(rows):
+        found = shared(rows)
+        assert distance(found, rows) < 0.5 and not found.notes
+        assert found.nobs == 400 and dict(found._document["facts"])["events"] == 400 - censored
+    else:
+        with pytest.raises(AnabranchError, match="fewer than 5 rows of all sites are set apart by 'died'"):
+            shared(rows)
 
 
 def test_a_category_that_only_a_few_censored_rows_have_is_refused():
@@ -108,15 +119,8 @@ def test_a_category_that_only_a_few_censored_rows_have_is_refused():
         shared(rows.assign(arm=1 - rows["died"]))
 
 
-def test_a_few_censored_rows_that_would_move_the_fit_as_events_are_refused():
-    rows = cohort(np.random.default_rng(5), 200, 0)
-    rows.loc[rows.nlargest(4, "marker").index, ["days", "died"]] = 1, 0
-    with pytest.raises(AnabranchError, match="fewer than 5 rows of all sites are set apart by 'died'"):
-        shared(rows)
-
-
 def random_cases(count, limits=None):
-    """is_fine: whether the times and the grid are weekly or finer, and there are 100 events"""
+    """is_fine: weekly or finer times and grid, 100 events, and censored rows that pass the rule"""
     random, cases = np.random.default_rng(93), []
     for _ in range(count):
         rows = cohort(random, round(100 * 50 ** random.random() ** 2),
@@ -125,11 +129,13 @@ def random_cases(count, limits=None):
                       strength := random.choice([0, 1, 1, 2.5]),
                       random.choice(["random", "at the end", "early", "by arm"]))
         every = max(random.choice([1, 7, 7, 7, 30, 91]), np.ceil(rows["days"].max() / 19_000))
-        found = shared_or_none(rows, every, random.choice([3, 10]), limits=limits)
+        found = shared_or_none(rows, every, sites := random.choice([3, 10]), limits=limits)
+        passes = limits is NO_LIMITS or censored_rows_pass(rows, sites)
+        assert passes or found is None
         assert found is None or not found.notes
         cases.append({"distance": distance(found, rows) if found else np.nan, "is_refused": not found,
                       "strength": strength,
-                      "is_fine": max(every, resolution) <= 7 and rows["died"].sum() >= 100})
+                      "is_fine": passes and max(every, resolution) <= 7 and rows["died"].sum() >= 100})
     return pd.DataFrame(cases)
 
 
@@ -197,12 +203,13 @@ def test_no_combination_of_the_sums_is_of_fewer_than_five_rows(seed):
         cells[random.integers(2), random.integers(times)] += random.integers(1, 3)
     died, days = np.repeat(np.indices(cells.shape).reshape(2, -1), cells.ravel(), axis=1)
     rows = np.column_stack([days + 1.0, died])[random.permutation(len(days))]
+    if (died == 0).sum() < 5 or any(own[:, 1].all() for own in np.array_split(rows, 3)):
+        rows[:, 1] = 1  # such censored rows are refused before any sum
 
     def fit(limits, own):
         times, events = (own[:0] if limits.seat.name is None else own).T
-        events = np.ones(len(times)) if (yield from hides_censored(events, limits)) else events
         merged = yield from merged_times(grid := np.arange(1.0, 8), times, events, 5, limits)
-        likelihood = MergedLikelihood(np.ones((len(times), 1)), grid, times, events, events < 0, merged)
+        likelihood = MergedLikelihood(np.ones((len(times), 1)), grid, times, events, merged)
         # Besides the risk sums, everybody knows all rows, and the events of each merged time.
         ended = events[:, None] * np.eye(len(merged.ends))[np.searchsorted(grid[merged.ends], times)]
         weights.extend([*likelihood._exposure(unit), 1, *own_events]

@@ -20,16 +20,15 @@ from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.newton import Evaluation, newton, product
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
 from anabranch._questions.analyses.rows import Memory, Rows
-from anabranch._questions.analyses.shared_times import hides_censored, merged_times, recorded_times
+from anabranch._questions.analyses.shared_times import merged_times, recorded_times
 from anabranch._questions.disclosure.isolation import column_of
-from anabranch._questions.disclosure.limits import MOST_ROWS, Limits
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.relations import View
 from anabranch._questions.totals.program import FitError, Program, Request, add_reals, counts
 from anabranch.errors import AnabranchError
 
 MAX_RISK_VALUES = 200_000  # times × coefficients of a shared baseline
 LARGEST_SHIFT = 0.5  # in standard errors
-SHIFT_UNITS = 1000  # per standard error, in a comparison
 MARGIN = 1.5  # the error that a correction leaves, as a multiple of it
 DEVIATIONS = 1.5  # of the part of a shift that no site can compute
 SHIFTS = "the effect of rounded and merged times on the score"
@@ -85,17 +84,15 @@ def _whole(analysis: Analysis, design: Design, times: Array, events: Array) -> V
 
 def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> Program[Document]:
     """Fits the model on the recorded times if their sums pass, and otherwise on merged ones."""
-    grid, (times, recorded) = np.array(analysis["times"], float), follow_up(analysis, rows)
-    times, recorded = np.minimum(times, grid[-1]), on_grid(times, recorded, grid)[1]
-    design.require_own({analysis["event"]: recorded}, [_whole(analysis, design, times, recorded)])
-    require_events(analysis, not (yield from limits.is_below(np.array([recorded.sum()]), 1))[0])
-    is_hidden = yield from hides_censored(recorded, limits)
-    events = np.ones(len(times)) if is_hidden else recorded
+    grid, (times, events) = np.array(analysis["times"], float), follow_up(analysis, rows)
+    times, events = np.minimum(times, grid[-1]), on_grid(times, events, grid)[1]
+    design.require_own({analysis["event"]: events}, [_whole(analysis, design, times, events)])
+    require_events(analysis, not (yield from limits.is_below(np.array([events.sum()]), 1))[0])
     # No sum has the times themselves, so the check of all sites leaves them out.
     view = View(design.terms, [column_of(analysis["event"], events)], np.arange(len(times)))
     yield from design.count({analysis["event"]: events}, [view])
     choice = grid, times, events, analysis["min_events"], limits
-    if found := None if is_hidden else (yield from recorded_times(*choice)):
+    if found := (yield from recorded_times(*choice)):
         ends, ties = found
         x = yield from _standardized(design, view, (events > 0) | (times >= grid[ends[0]]), limits)
         efron = PartialLikelihood(x, np.searchsorted(grid[ends], times, "right"), events, len(ends) + 1,
@@ -105,7 +102,7 @@ def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> P
     merged = yield from merged_times(*choice)
     first = grid[np.argmax(np.cumsum(merged.spread[1]) >= 1)]
     x = yield from _standardized(design, view, (events > 0) | (times >= first), limits)
-    likelihood = MergedLikelihood(x, grid, times, events, events > recorded, merged)
+    likelihood = MergedLikelihood(x, grid, times, events, merged)
     fit, covariance = yield from _by_time(design, likelihood, grid[merged.ends], merged.events)
     drift, variance = yield from add_reals(SHIFTS, [likelihood.drift(),
                                                     likelihood.scatter(covariance, limits.pooled)])
@@ -115,15 +112,7 @@ def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> P
     fit |= {"params": (fit["params"] + step / design.deviations).tolist(), "shifts": shifts.tolist()}
     if causes := coarseness(fit | {"times": grid, "events_by_time": merged.spread[1]}, LARGEST_SHIFT):
         raise too_coarse(causes)
-    if not is_hidden:
-        return fit
-    # The effect of the censored rows is a sum of their values, so it is only compared with what is left.
-    effect = likelihood.hidden_score() @ covariance / errors
-    units = np.rint(np.clip([effect, -effect], -1000, 1000) * SHIFT_UNITS)
-    left = np.ceil((LARGEST_SHIFT - shifts) * SHIFT_UNITS).astype(np.int64)
-    if not (yield from limits.is_below(units, left, -MOST_ROWS)).all():
-        raise limits.pooled_refusal(repr(analysis["event"]), by_sites=True)
-    return fit | {"shifts": [LARGEST_SHIFT] * len(shifts), "hides_censored": True}
+    return fit
 
 
 def _standardized(design: Design, view: View, has_weight: Array, limits: Limits) -> Program[Array]:

@@ -9,8 +9,8 @@ import math
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses.newton import Evaluation, symmetric, upper
-from anabranch._questions.analyses.partial_likelihood import PartialLikelihood, add_up
+from anabranch._questions.analyses.newton import Evaluation, upper
+from anabranch._questions.analyses.partial_likelihood import add_up
 from anabranch._questions.analyses.shared_times import MergedTimes
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 
@@ -27,9 +27,8 @@ class MergedLikelihood:
     a merged time apart rests on all of its events.
     """
 
-    def __init__(self, matrix: Array, grid: Array, times: Array, events: Array, hidden: Array,
-                 merged: MergedTimes) -> None:
-        """matrix: the regressors after a column of ones. hidden: the censored rows that count as events"""
+    def __init__(self, matrix: Array, grid: Array, times: Array, events: Array, merged: MergedTimes) -> None:
+        """matrix: the regressors after a column of ones"""
         ends, ties = merged.ends, merged.events
         self._x, self._events, self._ties = matrix, events, ties
         cells, time_of = np.searchsorted(grid, times), np.searchsorted(ends, np.arange(len(grid)))
@@ -41,12 +40,6 @@ class MergedLikelihood:
         # Exact counts include each row's own event, to whose hazard it is fully exposed.
         own = merged.is_exact * events * (1 - places) / np.maximum(spread[1][cells], 1)
         places, self._own = places + own, own * hazard[cells]
-        # Most hidden rows have outlasted the study. They get as much further hazard as their event is worth,
-        # so that it adds next to nothing to the score.
-        self._hidden, self._further, is_last = hidden, np.zeros(len(times)), self._slots == len(ties) - 1
-        if (is_late := hidden & is_last).any():
-            risk = _own_risks(matrix, times, events * ~hidden)
-            places[is_late], self._further[is_late] = 0, np.minimum(risk[is_last].mean() / risk[is_late], 10)
         self._at_risk = at_risk[cells]
         # The part of its merged time's hazard that a row is exposed to.
         self._reached = ((np.cumsum(hazard) - hazard)[cells] + places * hazard[cells]
@@ -66,14 +59,13 @@ class MergedLikelihood:
             eta = x @ beta
             risk = np.exp(eta)
             own = np.stack([self._exposure(column * risk) for column in self._x.T], axis=1)
-            own[-1] += (risk * self._further) @ self._x
         exposed, = yield from add_reals("risk sums by time", [own], beta, WIDE_BITS)
         if self._unweighted is None:
             self._unweighted = exposed[:, 0]
         with np.errstate(all="ignore"):
             rates, means = self._ties / exposed[:, 0], exposed[:, 1:] / exposed[:, :1]
             whole = rates * self._widths
-            within = rates[slots] * (self._reached + self._further)
+            within = rates[slots] * self._reached
             expected = risk * ((np.cumsum(whole) - whole)[slots] + within)
             parts = [self._log_rows + self._share @ np.log(exposed[:, 0] / self._unweighted)
                      - self._events @ eta, (self._events - expected) @ x,
@@ -102,7 +94,7 @@ class MergedLikelihood:
         return np.asarray(-(rates * self._late(risk, rates)) @ slopes)
 
     def _late(self, risk: Array, rates: Array) -> Array:
-        ended = self._events * (self._reached - self._own) * (self._further == 0)
+        ended = self._events * (self._reached - self._own)
         return np.asarray(np.bincount(self._slots, ended, len(rates)) - rates * self._exposure(risk, 2) / 2)
 
     def scatter(self, covariance: Array, least: int) -> Array:
@@ -112,24 +104,9 @@ class MergedLikelihood:
         return np.asarray(np.square(risk * rates[self._slots] * doubt)
                           @ np.square(self._deviations() @ covariance))
 
-    def hidden_score(self) -> Array:
-        """What the site's hidden rows add to the last score by counting as events."""
-        risk, rates, _ = self._last
-        return np.asarray((self._hidden - risk * rates[-1] * self._further) @ self._deviations())
-
     def _deviations(self) -> Array:
         """Of each row from the rows at risk at its time."""
         return np.asarray(self._x[:, 1:] - self._last[2][self._slots])
-
-
-def _own_risks(matrix: Array, times: Array, events: Array) -> Array:
-    """The risks in a rough fit of the site's rows alone."""
-    distinct, slots = np.unique(times, return_inverse=True)
-    own, beta = PartialLikelihood(matrix, slots, events, len(distinct)), np.zeros(matrix.shape[1] - 1)
-    for _ in range(4):
-        _, score, information = own.terms(beta)
-        beta += np.clip(np.linalg.solve(symmetric(information) + np.eye(len(beta)), score - beta), -0.5, 0.5)
-    return np.asarray(np.exp(np.clip(matrix[:, 1:] @ beta, -20, 20)))
 
 
 def _stretched(merged: MergedTimes) -> Array:

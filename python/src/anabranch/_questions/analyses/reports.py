@@ -41,7 +41,6 @@ SCALES = {"binomial": "log-odds", "poisson": "log", "gamma": "log"}  # of the li
 SECTIONS = {"site_effects": "Effects by site", "heterogeneity": "Tests of heterogeneity between the sites",
             "proportional_hazards": "Tests of proportional hazards", "flow": "Flow of rows"}
 P_VALUES = "P>|z|", "P>|t|", "pvalue"
-HIDDEN_CENSORED = "suppressed: the censored rows are too few to be shown, so the fit counts them as events"
 APPROXIMATE_TESTS = ("the tests of proportional hazards of this result are not shown, because release 0.5 "
                      "used an approximation that misses clear violations: submit the analysis again")
 
@@ -293,11 +292,10 @@ def _cox(analysis: Analysis, fit: Document) -> Document:
         notes.append(APPROXIMATE_TESTS)
     elif "cluster" in analysis.options:
         facts.append(["tests of proportional hazards", "none, because they need independent rows"])
-    events = HIDDEN_CENSORED if "hides_censored" in fit else fit["events"]
     return {**_coefficients(fit, "hazard ratio"), **tests, "llf": fit["llf"],
             "aic": 2 * (len(fit["names"]) - fit["llf"]),
             "title": f"Cox regression of {analysis.modeled} by {analysis['time']}",
-            "facts": [*_rows(fit), ["events", events], ["baseline", baseline],
+            "facts": [*_rows(fit), ["events", fit["events"]], ["baseline", baseline],
                       ["partial log-likelihood", fit["llf"]], *facts], "notes": notes}
 
 
@@ -313,7 +311,7 @@ def _merged_times(analysis: Analysis, fit: Document) -> tuple[list[list[Any]], l
                       f"{merged if len(times) < len(grid) else 'not merged'}"],
             ["largest share of the events at one time", f"{share:.1%}"],
             ["estimated shift from the exact times",
-             f"{'up to ' * ('hides_censored' in fit)}{shift:.2f} standard errors"]], notes
+             f"{'up to ' * (analysis.version > 5)}{shift:.2f} standard errors"]], notes
 
 
 def _kaplan_meier(analysis: Analysis, fit: Document, grouped_sites: Sequence[str]) -> Document:

@@ -9,10 +9,9 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.disclosure.life_tables import life_table
-from anabranch._questions.disclosure.limits import MOST_ROWS, Limits
+from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import FitError, Program, Request, counts
 
-ROWS_PER_HIDDEN = 15  # for each censored row that counts as an event, unless those are only a few
 LAST_QUANTILES = 6
 
 
@@ -30,15 +29,6 @@ class MergedTimes(NamedTuple):
     levels: Array
     quantiles: Array
     is_exact: bool
-
-
-def hides_censored(events: Array, limits: Limits) -> Program[bool]:
-    """Whether the censored rows count as events, because all rows less the events would show them."""
-    censored = np.array([np.count_nonzero(events == 0)])
-    if (yield from limits.passes(censored, vetoes=False))[0]:
-        return False
-    return bool((yield from limits.is_few(censored))[0] or (
-        yield from limits.is_below(ROWS_PER_HIDDEN * censored - len(events), 1, -MOST_ROWS))[0])
 
 
 def recorded_times(grid: Array, times: Array, events: Array, least: int, limits: Limits
