@@ -87,7 +87,6 @@ nav:
   - Measurements:
       - Speed: docs/benchmarks/README.md
       - Accuracy: docs/results/README.md
-      - Faults: docs/results/outage.md
 
 extra:
   # Pages that are not in the menu, below the page that must link to them.

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The accuracy of survival curves and the level of their test, for docs/benchmarks/analyses.md."""
+"""The accuracy of survival curves and the level of their test, for docs/benchmarks/disclosure.md."""
 
 from __future__ import annotations
 
