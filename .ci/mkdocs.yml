@@ -40,7 +40,6 @@ nav:
       - Simulation: docs/simulation.md
       - Fine-tuning and frozen tensors: docs/fine-tuning.md
       - GPUs and torchrun: docs/gpus.md
-      - Consistent data: docs/consistent-data.md
   - Run a study:
       - Runs: docs/runs.md
       - Researchers: docs/researchers.md
@@ -91,7 +90,7 @@ nav:
 extra:
   # Pages that are not in the menu, below the page that must link to them.
   appendix:
-    docs/your-own-model.md: [docs/recipes.md]
+    docs/your-own-model.md: [docs/recipes.md, docs/consistent-data.md]
     docs/operations.md: [docs/doctor.md, docs/metrics.md]
     docs/security.md: [docs/invitation.md]
     docs/upgrading.md: [docs/migrating.md, docs/api.md]
