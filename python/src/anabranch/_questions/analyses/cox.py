@@ -30,7 +30,7 @@ from anabranch.errors import AnabranchError
 MAX_RISK_VALUES = 200_000  # times × coefficients of a shared baseline
 LARGEST_SHIFT = 0.5  # in standard errors
 MARGIN = 1.5  # the error that a correction leaves, as a multiple of it
-DEVIATIONS = 1.5  # of the part of a shift that no site can compute
+DEVIATIONS = 2  # of the part of a shift that no site can compute
 SHIFTS = "the effect of rounded and merged times on the score"
 
 
