@@ -2,8 +2,8 @@
 """A server and four sites without any privacy setting. The tests share them, and build on each other."""
 
 import numpy as np
-import pandas as pd
 import pytest
+from analysis_sites import pd
 from consortium import Consortium, write_app
 from table_study import enroll
 
