@@ -19,7 +19,7 @@ import pandas as pd
 from analyses import ROOT, rand_table
 
 import anabranch
-from anabranch._questions.disclosure.limits import NO_LIMITS
+from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 
 sys.path.insert(0, str(ROOT / "python/tests"))
 from analysis_sites import fitted, memories_of  # noqa: E402
@@ -99,6 +99,26 @@ def criteria(protocols: dict[str, Protocol]) -> None:
         print(f"| {name} | {sites} | {len(results)} of {asked} | {further} | {shown:.1%} |", flush=True)
 
 
+def level(protocols: dict[str, Protocol]) -> None:
+    """The groups are drawn at random, so every difference between them is due to chance."""
+    print("| Table | Sites | Tests that are shown | p < 0.05 |\n" + "|---" * 4 + "|")
+    for name, protocol in protocols.items():
+        columns = protocol.numeric[:3] + protocol.categorical[:4]
+        question = {"kind": "table1", "group": "arm", "columns": columns,
+                    "categories": protocol.categories(*protocol.categorical[:4]) | {"arm": [0, 1]}}
+        for label, limits in {"Default": Limits(), "`min_cell: 5`": Limits(5)}.items():
+            found = []
+            for seed in range(100):
+                random = np.random.default_rng(seed)
+                rows = protocol.rows[columns].sample(1000, random_state=random)
+                rows["arm"] = random.integers(2, size=len(rows))
+                sites = dict(list(rows.groupby(random.choice(list("wxyz"), 1000, p=[0.1, 0.15, 0.25, 0.5]))))
+                found += [each.get("pvalue") for each in fitted(sites, question, limits).value.values()]
+            rejected = [each < 0.05 for each in found if each is not None]
+            print(f"| {name} | {label} | {len(rejected)} of {100 * len(columns)} | {np.mean(rejected):.1%} |",
+                  flush=True)
+
+
 def seconds(protocols: dict[str, Protocol]) -> None:
     """Compares masked simulations at default sites with those of plain tables, which have no rule."""
     print("| Table | Sites | Question | Sums without the rule | With it | Seconds without | With |\n"
@@ -127,9 +147,9 @@ def timed(sites: dict[str, pathlib.Path], question: dict[str, Any]) -> float:
 
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("part", choices=["criteria", "seconds"])
+    parser.add_argument("part", choices=["criteria", "level", "seconds"])
     parser.add_argument("--rhc", type=pathlib.Path, help="rhc.csv, the right heart catheterization data")
     given = parser.parse_args()
     warnings.simplefilter("ignore", anabranch.AnabranchWarning)
-    {"criteria": criteria, "seconds": seconds}[given.part](
+    {"criteria": criteria, "level": level, "seconds": seconds}[given.part](
         {"RAND": rand()} | ({"Right heart catheterization": rhc(given.rhc)} if given.rhc else {}))
