@@ -134,14 +134,14 @@ def random_cases(count, limits=None):
         assert passes or found is None
         assert found is None or not found.notes
         cases.append({"distance": distance(found, rows) if found else np.nan, "is_refused": not found,
-                      "strength": strength,
+                      "strength": strength, "passes": passes,
                       "is_fine": passes and max(every, resolution) <= 7 and rows["died"].sum() >= 100})
     return pd.DataFrame(cases)
 
 
 @pytest.mark.slow
 def test_the_fit_is_close_to_that_on_the_exact_times_or_absent():
-    given = random_cases(20).query("not is_refused")
+    given = random_cases(30).query("passes").head(20).query("not is_refused")
     assert len(given) >= 10 and given["distance"].max() < 0.5
 
 
