@@ -165,7 +165,10 @@ def test_sites_refuse_what_they_have_not_permitted_and_the_rest_can_go_on(study)
     study.until(lambda: study.runs.show(run).state == "finished")
     rest = {site: file for site, file in files(study).items() if site != "clinic"}
     found = study.runs.analysis(run)
-    assert (found._fit, found.sites) == (fitted(rest, analysis, Limits(is_masked=False))._fit, sorted(rest))
+    # Without masks, a site with a few incomplete rows leaves out further ones, which its secret key chooses.
+    whole = fitted(rest, analysis, Limits())
+    assert found.sites == sorted(rest) and 0 < whole.nobs - found.nobs <= 10 * len(rest)
+    assert ((found.params - whole.params).abs() < whole.bse / 2).all()
 
 
 def test_an_approved_app_runs_its_own_analysis(study):
