@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a long round-trip time costs a Python site. Prints the table in docs/benchmarks/round.md."""
+"""What a long round-trip time costs a Python site. Prints the table in dev/bench/results/round.md."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Compares PyTorch sites with their plain training loops, and writes docs/benchmarks/pytorch.md."""
+"""Compares PyTorch sites with their plain training loops, and writes pytorch.md in this folder."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def main() -> int:
     if arguments.steps < 1:
         parser.error("--steps must be at least 1")
     results_file = (arguments.out or HERE) / "results.json"
-    page_file = (arguments.out or HERE.parents[1] / "docs" / "benchmarks") / "pytorch.md"
+    page_file = (arguments.out or HERE) / "pytorch.md"
     measured, failed = {}, []
     for name in (name for name in MEASURES if name.startswith(tuple(arguments.names or [""]))):
         print(f"measuring {name}", file=sys.stderr, flush=True)

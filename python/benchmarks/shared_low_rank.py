@@ -4,7 +4,7 @@
     python python/benchmarks/shared_low_rank.py survey --seeds 1 2 3 4 5
 
 Unsupported: its options may change. It needs PyTorch, and skips the runs that --results already has.
-See docs/presets.md and docs/results/survey.md.
+See docs/presets.md and dev/experiments/results/survey.md.
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
@@ -25,13 +26,19 @@ final class Manual {
 
   /** All pages, relative to the repository's root. */
   static List<String> pages() throws IOException {
-    try (Stream<Path> files = Files.walk(ROOT.resolve("docs"))) {
-      return Stream.concat(
-              Stream.of("README.md", "python/README.md", "deploy/README.md"),
-              files.map(file -> ROOT.relativize(file).toString()).sorted())
-          .filter(page -> page.endsWith(".md"))
-          .toList();
+    List<String> pages =
+        new ArrayList<>(List.of("README.md", "python/README.md", "deploy/README.md"));
+    pages.add("dev/experiments/README.md");
+    for (String folder : List.of("docs", "dev/experiments/results", "dev/bench/results")) {
+      try (Stream<Path> files = Files.walk(ROOT.resolve(folder))) {
+        files
+            .map(file -> ROOT.relativize(file).toString())
+            .filter(page -> page.endsWith(".md"))
+            .sorted()
+            .forEach(pages::add);
+      }
     }
+    return pages;
   }
 
   /** The contents of a page's code blocks in these languages; "" stands for none. */

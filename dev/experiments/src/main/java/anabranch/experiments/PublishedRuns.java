@@ -5,24 +5,23 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 
-/** Locates the raw runs from which a repository's {@code docs/results} pages are generated. */
+/** Locates the raw runs from which the pages in {@code dev/experiments/results} are generated. */
 public final class PublishedRuns {
 
-  private static final Path PAGES = Path.of("docs", "results");
-  private static final Path RUNS = Path.of("dev", "experiments", "published");
+  private static final Path PAGES = Path.of("dev", "experiments", "results");
 
   private PublishedRuns() {}
 
   /**
    * Returns the directory of published runs that belongs to an output directory.
    *
-   * @return empty unless {@code output} is the {@code docs/results} directory of a repository
+   * @return empty unless {@code output} is {@code dev/experiments/results} in a repository
    */
   public static Optional<Path> of(Path output) {
     Path pages = output.toAbsolutePath().normalize();
     if (!pages.endsWith(PAGES)) {
       return Optional.empty();
     }
-    return Optional.of(pages.getParent().resolveSibling(RUNS)).filter(Files::isDirectory);
+    return Optional.of(pages.resolveSibling("published")).filter(Files::isDirectory);
   }
 }

@@ -20,7 +20,7 @@ public final class StoredRuns {
     this.output = output;
   }
 
-  /** For {@code docs/results} of a repository, these are the published runs. */
+  /** For {@code dev/experiments/results} of a repository, these are the published runs. */
   public static StoredRuns in(Path output) {
     return new StoredRuns(output);
   }

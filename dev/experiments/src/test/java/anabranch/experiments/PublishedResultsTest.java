@@ -30,7 +30,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /** The results that the project publishes, and the hundreds of runs that they rest on. */
 class PublishedResultsTest {
 
-  private static final Path RESULTS = Path.of("../../docs/results");
+  private static final Path RESULTS = Path.of("results");
   private static final Path PUBLISHED = Path.of("published");
 
   @TempDir Path output;
@@ -69,7 +69,7 @@ class PublishedResultsTest {
   @ParameterizedTest
   @MethodSource("experiments")
   <S extends Settings> void pageFollowsFromTheRuns(Experiment<S> experiment) throws Exception {
-    Path pages = Files.createDirectories(output.resolve("docs/results"));
+    Path pages = Files.createDirectories(output.resolve("dev/experiments/results"));
     Path archives = Files.createDirectories(output.resolve("dev/experiments/published"));
     // A page may quote the runs of other experiments.
     for (Experiment<?> each : experiments()) {

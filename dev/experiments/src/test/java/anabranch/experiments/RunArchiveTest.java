@@ -18,7 +18,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/** Runs written to a repository's {@code docs/results} end up in its archive. */
+/** Runs written to a repository's {@code dev/experiments/results} end up in its archive. */
 class RunArchiveTest {
 
   private static final Compression EXPERIMENT = new Compression();
@@ -30,7 +30,7 @@ class RunArchiveTest {
 
   @BeforeEach
   void createRepository() throws IOException {
-    pages = Files.createDirectories(repository.resolve("docs/results"));
+    pages = Files.createDirectories(repository.resolve("dev/experiments/results"));
     archive =
         Files.createDirectories(repository.resolve("dev/experiments/published"))
             .resolve("compression.jsonl");

@@ -83,7 +83,7 @@ public record OutagePage(Path output, Path runs) {
         ```
 
         `--cut` is the outage and `--training` the training time per round, both in seconds. `--harsh` adds the other
-        [failure modes](../fault-tolerance.md). Without options, the experiment takes two minutes. It needs Linux, and root or
+        [failure modes](../../../docs/fault-tolerance.md). Without options, the experiment takes two minutes. It needs Linux, and root or
         permission to create user namespaces.
 
         Each site has its own network namespace, and its link is cut with `ip link set … down`. Its traffic is measured on that link and includes

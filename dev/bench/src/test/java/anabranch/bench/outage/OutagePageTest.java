@@ -15,7 +15,7 @@ class OutagePageTest {
   void publishedRunsGiveThePublishedPage(@TempDir Path folder) throws IOException {
     new OutagePage(folder, Path.of("../experiments/published/outage")).write();
 
-    Path published = Path.of("../../docs/results/outage.md");
+    Path published = Path.of("../experiments/results/outage.md");
     if (Boolean.getBoolean("docs.write")) {
       Files.writeString(published, Files.readString(folder.resolve("outage.md")));
     }

@@ -215,7 +215,7 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
   public void lead(Page page, Runs<AsynchronySettings> runs) {
     page.line(
         """
-        How fast each [round trigger](../triggers.md) reaches 80%% accuracy when a few sites are much slower than the rest.
+        How fast each [round trigger](../../../docs/triggers.md) reaches 80%% accuracy when a few sites are much slower than the rest.
         """);
   }
 
@@ -331,7 +331,7 @@ public final class Asynchrony extends Experiment<AsynchronySettings> {
         - %d sites share the bundled Fashion-MNIST by `%s`. An update is one epoch with batch size %d.
         - Answer times are log-normal, with a median of %.0f s and a 95th percentile of %.0f times that. Sites see a new plan
           %.1f s after a round ends.
-        - [Tuning](README.md#how-methods-are-compared) tried the learning rates %s, and then the server learning rates %s, on half of the training images.\
+        - [Tuning](../README.md#how-methods-are-compared) tried the learning rates %s, and then the server learning rates %s, on half of the training images.\
         """,
         settings.clients(),
         settings.partition(),

@@ -103,7 +103,7 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
       paramLabel = "FOLDER",
       description =
           "Output directory (default: runs/results, which starts with the published tuning"
-              + " runs). Use docs/results to extend the published results.")
+              + " runs). Use dev/experiments/results to extend the published results.")
   private Path out;
 
   RunExperimentCommand(Experiment<S> experiment) {
@@ -117,7 +117,8 @@ final class RunExperimentCommand<S extends Settings> implements Callable<Integer
         new ExperimentRunner<>(
             experiment, output(), rounds == null ? scale : scale.withRounds(rounds), System.out);
     if (out == null && !mode.quick && !mode.tune) {
-      runner.takeTuningOf(Path.of(System.getProperty("anabranch.home", "."), "docs", "results"));
+      runner.takeTuningOf(
+          Path.of(System.getProperty("anabranch.home", "."), "dev", "experiments", "results"));
     }
     if (mode.tune) {
       runner.tune(methods, Optional.ofNullable(data));

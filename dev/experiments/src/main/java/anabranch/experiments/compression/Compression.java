@@ -216,7 +216,7 @@ public final class Compression extends Experiment<CompressionSettings> {
   public void lead(Page page, Runs<CompressionSettings> runs) {
     page.line(
         """
-        What each [preset](../presets.md) saves in traffic and costs in accuracy, compared with dense float32 updates (`fedavg`).
+        What each [preset](../../../docs/presets.md) saves in traffic and costs in accuracy, compared with dense float32 updates (`fedavg`).
         """);
   }
 
@@ -226,7 +226,7 @@ public final class Compression extends Experiment<CompressionSettings> {
     return new Advice()
         .choose(
             "**Slow links (recommended)**",
-            "[`bounded-error`](../presets.md#bounded-error)",
+            "[`bounded-error`](../../../docs/presets.md#bounded-error)",
             "%.0f times less upload, %.0f times less download, %+.2f points",
             shards.uplinkRatio(FEDAVG, BOUNDED),
             shards.downlinkRatio(FEDAVG, BOUNDED),
@@ -274,9 +274,9 @@ public final class Compression extends Experiment<CompressionSettings> {
         ```
 
         Of 20 sites, 10 train a CNN of **%s parameters** on the bundled Fashion-MNIST in each of %d rounds. Runs are
-        [paired by seed](README.md#how-methods-are-compared). The learning rates %s were tried on a tenth of the training data.
+        [paired by seed](../README.md#how-methods-are-compared). The learning rates %s were tried on a tenth of the training data.
         `both ways` rows also compress downloads. They use `downlink.feedback: plain` unless they say `damped`, which is the
-        [default](../aggregation.md#compressed-downlink).
+        [default](../../../docs/aggregation.md#compressed-downlink).
         """,
         runs.all().stream()
             .map(run -> Page.format("%,d", run.parameters()))

@@ -218,7 +218,7 @@ public final class Memory extends Experiment<MemorySettings> {
     }
     if (!Files.isDirectory(MNIST)) {
       throw new IOException(
-          "scenario %s needs the four files of MNIST in %s: see docs/results/memory.md"
+          "scenario %s needs the four files of MNIST in %s: see dev/experiments/results/memory.md"
               .formatted(DIGITS, MNIST));
     }
     return new MemoryWorkload(settings, DatasetCatalog.FASHION_MNIST.open(Optional.of(MNIST)));
@@ -266,7 +266,7 @@ public final class Memory extends Experiment<MemorySettings> {
   public void lead(Page page, Runs<MemorySettings> runs) {
     page.line(
         """
-        [Ways to train with little memory](../memory.md), compared with FedAvg without memory limits.
+        [Ways to train with little memory](../../../docs/memory.md), compared with FedAvg without memory limits.
         """);
   }
 
@@ -278,7 +278,7 @@ public final class Memory extends Experiment<MemorySettings> {
         .choose(
             "One sample fits",
             "Micro-batches, which need no setting",
-            "Same accuracy, but [slower](../benchmarks/memory.md#micro-batches)")
+            "Same accuracy, but [slower](../../../docs/benchmarks/memory.md#micro-batches)")
         .choose(
             "The weights fit, but one sample does not",
             "Spans, with `aggregation.damping` and `average.decay`",
@@ -331,7 +331,7 @@ public final class Memory extends Experiment<MemorySettings> {
         - 100 sites share all 60,000 Fashion-MNIST images, and train `resnet` with a strided stem for %d rounds of %d steps.
         - All [methods](scalefl-setup.md#methods) use masked labels and may use micro-batches. Except for `fedavg` in `batch`, the runs take the equivalent full batch.
           Micro-batches rule out nHSIC, so `scalefl` has no curriculum in `sample`. Compressed downloads use `downlink.feedback: plain`.
-        - Accuracies and [differences](README.md#how-methods-are-compared) are those of the averaged version.
+        - Accuracies and [differences](../README.md#how-methods-are-compared) are those of the averaged version.
         - Tuning tried the learning rates %s, and then the server momenta %s, on half of the training images and a fifth of the rounds.
           Damping was designed on this task, so spans had more tuning than HeteroFL.
         """,

@@ -300,7 +300,7 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
   public void lead(Page page, Runs<ConfiguredSettings> runs) {
     page.line(
         """
-        [Methods](../methods.md) that correct their gradients, or send less, by keeping state at the sites.
+        [Methods](../../../docs/methods.md) that correct their gradients, or send less, by keeping state at the sites.
         """);
   }
 
@@ -365,7 +365,7 @@ public final class Innovation extends Experiment<ConfiguredSettings> {
         ./anabranch experiment innovation
         ```
 
-        Ten sites train on Fashion-MNIST, and runs are [paired by seed](README.md#how-methods-are-compared). Only the learning rates of `drift` were tuned.
+        Ten sites train on Fashion-MNIST, and runs are [paired by seed](../README.md#how-methods-are-compared). Only the learning rates of `drift` were tuned.
         In `drift-of-half`, five sites take part in each round. `-top-k` rows send a quarter of the values, and `-feedback` rows use error feedback.
         The convex problems are softmax regressions (7,850 parameters) with full gradients over
         200 images per site. *Slope* is the change in log₁₀ of the step norm per 1,000 rounds.

@@ -184,7 +184,7 @@ public final class Personal extends Experiment<ConfiguredSettings> {
   public void lead(Page page, Runs<ConfiguredSettings> runs) {
     page.line(
         """
-        [Personal models](../methods.md#personal-models) compared with a global model, local training and fine-tuning. Each site is tested on its own kind of data.
+        [Personal models](../../../docs/methods.md#personal-models) compared with a global model, local training and fine-tuning. Each site is tested on its own kind of data.
         """);
   }
 
@@ -247,8 +247,8 @@ public final class Personal extends Experiment<ConfiguredSettings> {
         ./anabranch experiment personal
         ```
 
-        - Images: 40 sites share Fashion-MNIST by `%s`, and train for %d rounds. Scores are means over sites, [paired by seed](README.md#how-methods-are-compared).
-        - Tables: the six [RAND study sites](../data.md#hospital) train for two fifths as many rounds.
+        - Images: 40 sites share Fashion-MNIST by `%s`, and train for %d rounds. Scores are means over sites, [paired by seed](../README.md#how-methods-are-compared).
+        - Tables: the six [RAND study sites](../../../docs/data.md#hospital) train for two fifths as many rounds.
           `admission` is scored by AUC, and `cost` by accuracy over five classes. On `cost`, `lotteryfl` never starts to prune.
         - `personal-residual` was designed on held-out training images, and the default `own` of `personal-top-k` was chosen after a result on seed 1.
           Both had more tuning than the other methods.

@@ -179,7 +179,7 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
   public void lead(Page page, Runs<ConfiguredSettings> runs) {
     page.line(
         """
-        What each [protection](../privacy.md) costs in accuracy and traffic. [Published systems](survey.md) has the other values of `privacy.preset`.
+        What each [protection](../../../docs/privacy.md) costs in accuracy and traffic. [Published systems](survey.md) has the other values of `privacy.preset`.
         """);
   }
 
@@ -210,7 +210,7 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
         """
 
         Traffic is relative to the plain run, and excludes the unmasking servers. ε is the largest of any site, at δ = 10⁻⁵.
-        Runs are [paired by seed](README.md#how-methods-are-compared).
+        Runs are [paired by seed](../README.md#how-methods-are-compared).
 
         ## Setup
 
@@ -218,7 +218,7 @@ public final class Privacy extends Experiment<ConfiguredSettings> {
         ./anabranch experiment privacy
         ```
 
-        The "hospitals" are the six [RAND study sites](../data.md#hospital), scored by AUC; the other scenarios use
+        The "hospitals" are the six [RAND study sites](../../../docs/data.md#hospital), scored by AUC; the other scenarios use
         Fashion-MNIST. Nothing was tuned: the network is `mlp` and the learning rate %s. DP-SGD uses the smallest
         noise multiplier that the budget allows. Noise is not seeded, so a repeated run with noise differs slightly.
         """,

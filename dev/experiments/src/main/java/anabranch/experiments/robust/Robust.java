@@ -173,7 +173,7 @@ public final class Robust extends Experiment<RobustSettings> {
   public void lead(Page page, Runs<RobustSettings> runs) {
     page.line(
         """
-        How [robust rules](../aggregation.md) hold up when 2 of 10 sites attack. Effects are relative to FedAvg without an attack.
+        How [robust rules](../../../docs/aggregation.md) hold up when 2 of 10 sites attack. Effects are relative to FedAvg without an attack.
         """);
   }
 
@@ -222,7 +222,7 @@ public final class Robust extends Experiment<RobustSettings> {
         ```
 
         - %d sites share the bundled Fashion-MNIST by `%s`. All train `%s` for one epoch in each of %d rounds, with
-          batch size %d and an untuned learning rate of %s. The [seeds](README.md#how-methods-are-compared) are %s.
+          batch size %d and an untuned learning rate of %s. The [seeds](../README.md#how-methods-are-compared) are %s.
         - A Byzantine site trains normally and multiplies its delta by %d. No other attack was measured.
           A run that diverges counts as random guessing.
         - The clipping limit is about three times the median norm of honest updates.\

@@ -211,7 +211,7 @@ public final class Sampling extends Experiment<SamplingSettings> {
         ```
 
         - %d sites share the bundled Fashion-MNIST by `%s`, and train `%s` for %d rounds with batch size %d.
-        - [Tuning](README.md#how-methods-are-compared) tried the learning rates %s on half of the training images.
+        - [Tuning](../README.md#how-methods-are-compared) tried the learning rates %s on half of the training images.
           The fixed φ of 0.98 was also chosen on the tuning seeds, so that row had more tuning than the others.\
         """,
         settings.clients(),

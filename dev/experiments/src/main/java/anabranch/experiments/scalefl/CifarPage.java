@@ -23,7 +23,7 @@ record CifarPage<S extends Settings>(Runs<S> runs) {
   void write(Page page) {
     page.line(
         """
-        Accuracy of the averaged version after %d rounds, with [differences](README.md#how-methods-are-compared) from `fedavg-unlimited`.
+        Accuracy of the averaged version after %d rounds, with [differences](../README.md#how-methods-are-compared) from `fedavg-unlimited`.
         Memory is the accounted peak of any site. See the [setup](scalefl-setup.md#cifar-10) and the [longer runs](scalefl.md).
         """,
         runs.scale().rounds());

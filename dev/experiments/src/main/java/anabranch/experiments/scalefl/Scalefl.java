@@ -213,8 +213,8 @@ public final class Scalefl extends Experiment<ScaleflSettings> {
   public void lead(Page page, Runs<ScaleflSettings> runs) {
     page.line(
         """
-        [Block-wise training](../scalefl.md) compared with other methods for sites with little memory. Differences are in points, and
-        [paired by seed](README.md#how-methods-are-compared). The [setup](scalefl-setup.md) describes the methods and commands.
+        [Block-wise training](../../../docs/scalefl.md) compared with other methods for sites with little memory. Differences are in points, and
+        [paired by seed](../README.md#how-methods-are-compared). The [setup](scalefl-setup.md) describes the methods and commands.
         """);
     CifarLongRuns.write(page, runs.others().of(new ScaleflCifar()));
   }

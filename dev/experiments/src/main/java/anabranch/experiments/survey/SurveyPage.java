@@ -14,7 +14,7 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
   static final String INTRODUCTION =
       """
       The 13 references of a survey on communication in federated learning, the survey's own two schemes, SCALEFL and shared low rank.
-      Each is [paired](README.md#how-methods-are-compared) with dense FedAvg in its own experiment, which its name links to, so rows of
+      Each is [paired](../README.md#how-methods-are-compared) with dense FedAvg in its own experiment, which its name links to, so rows of
       different experiments are not comparable. Traffic is a share of FedAvg's, and excludes the unmasking servers.\
       """;
 
@@ -59,7 +59,7 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
         - The 13 references were rebuilt from abstracts, public code and the survey's descriptions, so there may be further differences.
         - For signSGD, Magnússon and LAQ, FedAvg takes one step per round.
         - LotteryFL and personalized top-k score personal models. [Fine-tuned FedAvg](personal.md) is a stronger baseline.
-        - Shared low rank needs Python sites, and was measured with release 0.4. The preset now [sends a network this small whole](../presets.md#what-is-sent-whole).
+        - Shared low rank needs Python sites, and was measured with release 0.4. The preset now [sends a network this small whole](../../../docs/presets.md#what-is-sent-whole).
           The other settings work with Python sites too, but were measured with Java clients.
         """);
   }
@@ -108,7 +108,7 @@ record SurveyPage(Page page, Runs<SurveySettings> runs) {
         """
         ## Lookahead
 
-        What [lookahead](../presets.md#lookahead) does to `group-stc(1/25)` in both directions, against FedAvg.
+        What [lookahead](../../../docs/presets.md#lookahead) does to `group-stc(1/25)` in both directions, against FedAvg.
         """);
     page.header("`encoding.lookahead`", "Seeds", "Difference", "Upload", "Download");
     for (String method : List.of(Survey.GROUP_STC, Survey.GROUP_STC_AHEAD)) {

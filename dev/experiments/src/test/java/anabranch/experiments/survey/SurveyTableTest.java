@@ -18,10 +18,10 @@ import java.util.List;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
-/** What the table in {@code docs/results/survey.md} promises about each of its rows. */
+/** What the table in {@code dev/experiments/results/survey.md} promises about each of its rows. */
 class SurveyTableTest {
 
-  private static final StoredRuns PUBLISHED = StoredRuns.in(Path.of("../../docs/results"));
+  private static final StoredRuns PUBLISHED = StoredRuns.in(Path.of("results"));
 
   static List<SurveyRow> rows() {
     return SurveyRow.ALL;

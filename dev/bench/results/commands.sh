@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
 #
-# Runs the benchmarks of README.md, round.md, pipeline.md and encoders.md. Use an idle machine; it takes
+# Runs the benchmarks of this folder and of docs/benchmarks/README.md. Use an idle machine; it takes
 # several hours on two cores. Each benchmark writes its own file, most with JSON at the end. Existing results are kept, so
 # an interrupted run can be resumed.
 #
-#   docs/benchmarks/commands.sh [DIRECTORY]
+#   dev/bench/results/commands.sh [DIRECTORY]
 set -euo pipefail
-cd "$(dirname "$0")/../.."
+cd "$(dirname "$0")/../../.."
 results="${1:-target/benchmarks}"
 mkdir -p "$results"
 
