@@ -31,76 +31,70 @@ nav:
       - Overview: README.md
       - Installation: docs/installation.md
       - Your first study: docs/tutorial.md
-      - Examples: docs/examples.md
       - Compared with other systems: docs/comparison.md
-  - Write training code:
-      - Writing fit: python/README.md
+  - For statisticians:
+      - Start here: docs/start/statistician.md
+      - From raw files to a paper: docs/paper.md
+      - Descriptive statistics: docs/statistics.md
+      - Regression, survival and trees: docs/analyses.md
+      - Cohorts and derived columns: docs/cohorts.md
+      - The disclosure rule: docs/disclosure.md
+      - Working from your own machine: docs/researchers.md
+  - For machine-learning researchers:
+      - Start here: docs/start/machine-learning.md
       - Apps: docs/apps.md
-      - Joining with a script: docs/your-own-model.md
+      - Writing fit: python/README.md
+      - Examples: docs/examples.md
       - Simulation: docs/simulation.md
       - Fine-tuning and frozen tensors: docs/fine-tuning.md
-      - GPUs and torchrun: docs/gpus.md
-  - Run a study:
-      - Runs: docs/runs.md
-      - Researchers: docs/researchers.md
-      - Statistics: docs/statistics.md
       - Evaluation: docs/evaluation.md
-      - Regression, survival and trees: docs/analyses.md
-      - From a table to a paper: docs/paper.md
-      - Dashboard: docs/dashboard.md
       - Using and tracing results: docs/exports.md
       - Choosing settings: docs/choosing-settings.md
-  - Run a site:
+      - Compression: docs/presets.md
+      - Privacy: docs/privacy.md
+  - For sites:
+      - Start here: docs/start/site.md
       - Running a site: docs/sites.md
       - Tables: docs/tables.md
-      - The disclosure rule: docs/disclosure.md
       - What leaves a site: docs/what-leaves.md
       - Little memory: docs/memory.md
-  - Run a server:
+      - GPUs and torchrun: docs/gpus.md
+  - For operators:
+      - Start here: docs/start/operator.md
+      - Runs: docs/runs.md
+      - Dashboard: docs/dashboard.md
       - Operations: docs/operations.md
       - Security: docs/security.md
       - Backup and restore: docs/backup.md
       - Upgrading: docs/upgrading.md
       - Your own cluster: docs/deployment.md
-  - Algorithms:
-      - Aggregation: docs/aggregation.md
-      - Round triggers and sampling: docs/triggers.md
-      - Compression: docs/presets.md
-      - Client methods: docs/methods.md
-      - Block-wise training: docs/scalefl.md
-      - Privacy: docs/privacy.md
-      - Secure aggregation: docs/secure-aggregation.md
+  - For contributors:
+      - Start here: CONTRIBUTING.md
+      - Architecture and decisions: docs/architecture.md
+      - Protocol: docs/protocol.md
+      - Plug-ins: docs/extending.md
   - Reference:
       - Commands: docs/commands.md
       - Python API: docs/python-api.md
       - Configuration: docs/configuration.md
-      - Round reports: docs/rounds.md
+      - Secure aggregation: docs/secure-aggregation.md
       - Glossary: docs/glossary.md
-  - Internals and Java:
-      - Architecture and decisions: docs/architecture.md
-      - Fault tolerance: docs/fault-tolerance.md
-      - Protocol: docs/protocol.md
-      - Plug-ins: docs/extending.md
-      - Java quickstart and clients: docs/quickstart.md
-      - Contributing: CONTRIBUTING.md
-  - Measurements:
-      - Speed: docs/benchmarks/README.md
-      - Accuracy: docs/results/README.md
 
 extra:
   # Pages that are not in the menu, below the page that must link to them.
   appendix:
-    docs/your-own-model.md: [docs/recipes.md, docs/consistent-data.md]
+    docs/comparison.md: [docs/benchmarks/README.md]
+    docs/benchmarks/README.md: [docs/benchmarks/*.md]
+    docs/start/machine-learning.md: [docs/your-own-model.md, docs/recipes.md, docs/aggregation.md, docs/triggers.md, docs/methods.md, docs/scalefl.md]
+    docs/your-own-model.md: [docs/consistent-data.md]
+    docs/choosing-settings.md: [docs/compatibility.md, docs/results/README.md]
+    docs/start/operator.md: [docs/fault-tolerance.md, docs/rounds.md, docs/quickstart.md]
     docs/operations.md: [docs/doctor.md, docs/metrics.md]
     docs/security.md: [docs/invitation.md]
     docs/upgrading.md: [docs/migrating.md, docs/api.md]
     docs/deployment.md: [docs/size.md, docs/topics.md]
-    docs/choosing-settings.md: [docs/compatibility.md]
     docs/quickstart.md: [docs/data.md]
-    docs/analyses.md: [docs/cohorts.md]
     docs/secure-aggregation.md: [docs/masks-between-sites.md]
-    docs/benchmarks/README.md: [docs/benchmarks/*.md]
-    docs/results/README.md: [docs/results/*.md]
   # Former pages, whose addresses lead to the section that has their content.
   moved:
     docs/clients.md: docs/quickstart.md#clients
