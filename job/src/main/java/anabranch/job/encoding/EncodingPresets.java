@@ -177,7 +177,7 @@ public final class EncodingPresets {
               "group-stc(1/25)",
               "`stc` on groups of 4 adjacent elements, with a larger share for small blocks",
               "H(p)/4 + p",
-              "[The least traffic](results/compression.md), but it can diverge",
+              "[The least traffic](../dev/experiments/results/compression.md), but it can diverge",
               "This project",
               given ->
                   ternary(given)
