@@ -385,7 +385,8 @@ def test_check_shows_the_permissions_and_their_faults(hospital):
 
 
 def test_the_comments_of_the_template_are_valid_settings(tmp_path):
-    (tmp_path / "site.yaml").write_text(re.sub("^# (?!To )", "", scaffold.SITE_CONFIG, flags=re.MULTILINE))
+    template = (scaffold.TEMPLATE / "site.yaml").read_text()
+    (tmp_path / "site.yaml").write_text(re.sub("^# (?!To )", "", template, flags=re.MULTILINE))
     config = SiteConfig.read(tmp_path / "site.yaml")
     assert config.analyses_need_approval and [each.name for each in config.permissions] == ["pilot"]
 

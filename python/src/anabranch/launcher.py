@@ -11,14 +11,14 @@ import subprocess
 import sys
 from typing import NoReturn
 
-from anabranch._base.version import installed_version
 from anabranch._commands import dispatch
 from anabranch._commands.command_line import HELP, CommandLine, command_names, overview
-from anabranch._protocol.wire import signing_key
-from anabranch._simulation.server import jvm
-from anabranch._simulation.server._java_locale import with_unicode_paths
 from anabranch._simulation.server.platforms import refuse_windows
 from anabranch.errors import AnabranchError
+lazy from anabranch._base.version import installed_version
+lazy from anabranch._protocol.wire import signing_key
+lazy from anabranch._simulation.server import jvm
+lazy from anabranch._simulation.server._java_locale import with_unicode_paths
 
 MAIN = "anabranch.cli.Anabranch"
 _SERVER_COMMANDS = "serve", "run-manager", "run", "simulate", "quickstart"

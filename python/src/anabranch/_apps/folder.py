@@ -9,15 +9,15 @@ import pathlib
 import warnings
 from collections.abc import Iterator, Mapping
 
-from anabranch._apps import signatures
 from anabranch._apps.archive import MAIN, SUFFIXES, Archive, require_size
-from anabranch._apps.requirements import requirements
 from anabranch._base.presence import exists
 from anabranch._base.text_file import read_text
 from anabranch._base.yaml_file import read_yaml
-from anabranch._protocol.wire.signature import Signer
-from anabranch._protocol.wire.signing_key import read_signing_key
 from anabranch.errors import AnabranchError, AnabranchWarning
+lazy from anabranch._apps import signatures
+lazy from anabranch._apps.requirements import requirements
+lazy from anabranch._protocol.wire.signature import Signer
+lazy from anabranch._protocol.wire.signing_key import read_signing_key
 
 SETTINGS, SITES, SIGNATURES = "settings.yaml", "sites", "signatures"
 EXTRA = "training.extra."

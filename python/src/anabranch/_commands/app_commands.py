@@ -7,12 +7,12 @@ import argparse
 import pathlib
 from collections.abc import Sequence
 
-from anabranch._apps.folder import AppFolder
 from anabranch._base import documents, shell_words
-from anabranch._commands.comparison_table import print_comparison, print_pair
-from anabranch._commands.scaffold import write_app
-from anabranch._simulation.app import simulate_app
-from anabranch._simulation.comparison import compare_encoding
+lazy from anabranch._apps.folder import AppFolder
+lazy from anabranch._commands.comparison_table import print_comparison, print_pair
+lazy from anabranch._commands.scaffold import write_app
+lazy from anabranch._simulation.app import simulate_app
+lazy from anabranch._simulation.comparison import compare_encoding
 
 
 def add_settings(parser: argparse.ArgumentParser) -> None:

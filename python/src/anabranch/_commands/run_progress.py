@@ -14,10 +14,10 @@ from collections.abc import Sequence
 from anabranch._base.documents import Document
 from anabranch._base.printable import printable
 from anabranch._commands.run_notes import duration, epoch_seconds, round_age, state_of, waiting
-from anabranch._protocol.transport.console import measured
 from anabranch._researcher.client import Runs
 from anabranch._researcher.run import ENDED, REPORTS, Run
 from anabranch._researcher.scores import metrics_of, partial_network, score_text
+lazy from anabranch._protocol.transport.console import measured
 
 POLL_SECONDS = 0.5
 SLOW_ROUND_SECONDS = 30  # after which a line names the sites that a round waits for

@@ -13,11 +13,11 @@ from anabranch._base.printable import printable
 from anabranch._commands.output import SHORT_HASH, print_json, print_rows, print_table, table_cell
 from anabranch._commands.run_notes import note_of, state_of
 from anabranch._commands.run_progress import say
-from anabranch._questions.totals.exchange import ALLOWED
 from anabranch._researcher import comparison, provenance, scores
-from anabranch._researcher.comparison import Row
 from anabranch._researcher.run import FETCHERS, OPERATOR, Run
 from anabranch._researcher.scores import with_version
+lazy from anabranch._questions.totals.exchange import ALLOWED
+lazy from anabranch._researcher.comparison import Row
 
 LAST_ROUNDS = 10
 NOT_POOLED = ("A mean of site scores differs from the score of the pooled data. 'anabranch run evaluate RUN' "

@@ -11,27 +11,11 @@ import numpy as np
 from anabranch._apps import requirements
 from anabranch._apps.archive import MAIN
 from anabranch._apps.folder import SETTINGS, SITES
-from anabranch._site.policy import site_config
 from anabranch.errors import AnabranchError
 
 TEMPLATE = pathlib.Path(__file__).with_name("template")
 TRAINING_ROWS = 60, 160, 400
 TEST_ROWS = 500
-SITE_CONFIG = """\
-data:
-  train: train.csv
-  test: test.csv
-# To decide on each analysis and statistics run with `anabranch site review`:
-# analyses_need_approval: true
-# To accept only the runs that fit a named permission:
-# permissions:
-#   pilot:
-#     researchers: [operator]
-#     datasets: [train, test]
-#     columns: all
-#     kinds: [statistics, training, evaluation]
-#     until: 2030-12-31
-"""
 
 
 def write_app(folder: pathlib.Path) -> None:
@@ -45,7 +29,7 @@ def write_app(folder: pathlib.Path) -> None:
     for number, rows in enumerate(TRAINING_ROWS, 1):
         site = folder / SITES / f"site-{number}"
         site.mkdir(parents=True)
-        (site / site_config.FILE).write_text(SITE_CONFIG, "ascii")
+        shutil.copyfile(TEMPLATE / "site.yaml", site / "site.yaml")
         for name, count in ("train.csv", rows), ("test.csv", TEST_ROWS):
             x = random.normal(0.2 * (number - 2), 1, (count, 4))
             label = x[:, 0] + 2 * x[:, 1] * x[:, 2] - np.abs(x[:, 3]) + random.logistic(size=count) > -0.8

@@ -9,14 +9,14 @@ import pathlib
 from collections.abc import Mapping, Sequence
 
 from anabranch._base.documents import Document
-from anabranch._base.yaml_file import read_yaml
 from anabranch._commands.output import print_json, print_rows
-from anabranch._questions.analyses.results import result_from
-from anabranch._questions.totals.summary import SUPPRESSED, suppressed
-from anabranch._tables.column_spec import category_names
-from anabranch._tables.keys import Keys, as_names
-from anabranch._tables.preparation import Preparation
 from anabranch.errors import AnabranchError
+lazy from anabranch._base.yaml_file import read_yaml
+lazy from anabranch._questions.analyses.results import result_from
+lazy from anabranch._questions.totals.summary import SUPPRESSED, suppressed
+lazy from anabranch._tables.column_spec import category_names
+lazy from anabranch._tables.keys import Keys, as_names
+lazy from anabranch._tables.preparation import Preparation
 
 SITE_LISTS = "withheld", "partly_withheld", "grouped"
 

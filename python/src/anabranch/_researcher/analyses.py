@@ -8,28 +8,28 @@ import os
 import pathlib
 from collections.abc import Iterator
 
-from anabranch._apps.analyses import generator_of
-from anabranch._apps.archive import Archive
-from anabranch._apps.folder import extra_of
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.tabulation import lines_of, write_csv
-from anabranch._protocol.privacy.exact_sums import TENSOR, Runs
-from anabranch._protocol.transport.download import combined_digest
-from anabranch._questions.analyses.definition import APP, Analysis
-from anabranch._questions.analyses.reports import SECTIONS, report
-from anabranch._questions.analyses.results import (
+from anabranch._researcher.run import Run, read_run
+from anabranch.errors import AnabranchError
+lazy from anabranch._apps.analyses import generator_of
+lazy from anabranch._apps.archive import Archive
+lazy from anabranch._apps.folder import extra_of
+lazy from anabranch._protocol.privacy.exact_sums import TENSOR, Runs
+lazy from anabranch._protocol.transport.download import combined_digest
+lazy from anabranch._questions.analyses.definition import APP, Analysis
+lazy from anabranch._questions.analyses.reports import SECTIONS, report
+lazy from anabranch._questions.analyses.results import (
     AnalysisResult,
     BoostingResult,
     RegressionResult,
     announced,
     result_from,
 )
-from anabranch._questions.stored.analyses import replay
-from anabranch._questions.totals.sum_log import FILE, SumLog
-from anabranch._researcher.run import Run, read_run
-from anabranch._researcher.weights import open_safetensors
-from anabranch.errors import AnabranchError
+lazy from anabranch._questions.stored.analyses import replay
+lazy from anabranch._questions.totals.sum_log import FILE, SumLog
+lazy from anabranch._researcher.weights import open_safetensors
 
 
 def stored_sums(run: Run) -> Iterator[Runs]:

@@ -16,31 +16,10 @@ import warnings
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from anabranch._apps.archive import is_app
-from anabranch._apps.folder import EXTRA, AppFolder
 from anabranch._base import documents
 from anabranch._base.documents import Document
-from anabranch._base.optional import optional
 from anabranch._base.presence import exists
-from anabranch._protocol.invitation import Invitation
-from anabranch._protocol.invitation import invitation as read_invitation
-from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
-from anabranch._protocol.privacy._schemes import BETWEEN_SITES, scheme_of
-from anabranch._questions.analyses.given import Given, read_analysis
-from anabranch._questions.analyses.prediction import FittedModel
-from anabranch._questions.analyses.reports import analysis_of
-from anabranch._questions.analyses.results import AnalysisResult, announced, result_from
-from anabranch._questions.totals.prepared_query import query_of
-from anabranch._questions.totals.query import Numeric
-from anabranch._questions.totals.summary import as_frame, layout_difference
-from anabranch._researcher import analyses, audit_record, comparison, tracking
-from anabranch._researcher.channel import Unanswered
-from anabranch._researcher.export import export_folder, require_new
 from anabranch._researcher.manager import Manager, find_store, is_serving
-from anabranch._researcher.older_questions import ask_again
-from anabranch._researcher.provenance import changed_sites
-from anabranch._researcher.remote import FILES, Remote, remote_of
-from anabranch._researcher.results import result_of
 from anabranch._researcher.run import (
     ENDED,
     NO_RESULT,
@@ -51,11 +30,32 @@ from anabranch._researcher.run import (
     is_complete,
     read_run,
 )
-from anabranch._researcher.sites import FILE as SITES
-from anabranch._researcher.sites import rows_of, sites_of_runs, stored_sites
-from anabranch._researcher.submission import App, Submission, Weights
-from anabranch._tables.column_spec import Categories
 from anabranch.errors import AnabranchError, AnabranchWarning
+lazy from anabranch._apps.archive import is_app
+lazy from anabranch._apps.folder import EXTRA, AppFolder
+lazy from anabranch._base.optional import optional
+lazy from anabranch._protocol.invitation import Invitation
+lazy from anabranch._protocol.invitation import invitation as read_invitation
+lazy from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
+lazy from anabranch._protocol.privacy._schemes import BETWEEN_SITES, scheme_of
+lazy from anabranch._questions.analyses.given import Given, read_analysis
+lazy from anabranch._questions.analyses.prediction import FittedModel
+lazy from anabranch._questions.analyses.reports import analysis_of
+lazy from anabranch._questions.analyses.results import AnalysisResult, announced, result_from
+lazy from anabranch._questions.totals.prepared_query import query_of
+lazy from anabranch._questions.totals.query import Numeric
+lazy from anabranch._questions.totals.summary import as_frame, layout_difference
+lazy from anabranch._researcher import analyses, audit_record, comparison, tracking
+lazy from anabranch._researcher.channel import Unanswered
+lazy from anabranch._researcher.export import export_folder, require_new
+lazy from anabranch._researcher.older_questions import ask_again
+lazy from anabranch._researcher.provenance import changed_sites
+lazy from anabranch._researcher.remote import FILES, Remote, remote_of
+lazy from anabranch._researcher.results import result_of
+lazy from anabranch._researcher.sites import FILE as SITES
+lazy from anabranch._researcher.sites import rows_of, sites_of_runs, stored_sites
+lazy from anabranch._researcher.submission import App, Submission, Weights
+lazy from anabranch._tables.column_spec import Categories
 
 VARIABLE = "ANABRANCH_INVITATION"
 POLL_SECONDS = 0.2

@@ -12,10 +12,10 @@ from collections.abc import Iterator
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
-from anabranch._researcher import analyses, comparison
-from anabranch._researcher.report import write_report
 from anabranch._researcher.run import ENDED, Run
 from anabranch.errors import AnabranchError
+lazy from anabranch._researcher import analyses, comparison
+lazy from anabranch._researcher.report import write_report
 
 
 def require_new(target: pathlib.Path) -> None:

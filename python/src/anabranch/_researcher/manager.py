@@ -12,10 +12,10 @@ from typing import Any
 
 from anabranch._base import documents
 from anabranch._base.presence import exists
-from anabranch._base.yaml_file import read_yaml
-from anabranch._protocol.invitation import Invitation
-from anabranch._protocol.transport.local_login import _is_running
 from anabranch.errors import AnabranchError
+lazy from anabranch._base.yaml_file import read_yaml
+lazy from anabranch._protocol.invitation import Invitation
+lazy from anabranch._protocol.transport.local_login import _is_running
 
 STORE = "run-store"
 TIMEOUT_SECONDS = 300

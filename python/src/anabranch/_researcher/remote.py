@@ -17,11 +17,11 @@ from typing import Any
 from anabranch._base import documents
 from anabranch._base._durable import replacing
 from anabranch._base.documents import Document
-from anabranch._protocol.invitation import Invitation
 from anabranch._researcher import audit_record
-from anabranch._researcher.channel import Channel, Request
 from anabranch._researcher.run import ENDED, FETCHERS, REPORTS, Run, read_run
 from anabranch.errors import AnabranchError
+lazy from anabranch._protocol.invitation import Invitation
+lazy from anabranch._researcher.channel import Channel, Request
 
 FRESH_SECONDS = 2  # for which the listing of an unfinished run's files is used
 SMALLEST_RANGE, LARGEST_RANGE = 64 << 10, 8 << 20

@@ -11,9 +11,9 @@ import secrets
 import urllib.parse
 from typing import Any
 
-from anabranch._protocol.invitation import Invitation
-from anabranch._researcher.channel import Channel, Request
 from anabranch.errors import AnabranchError
+lazy from anabranch._protocol.invitation import Invitation
+lazy from anabranch._researcher.channel import Channel, Request
 
 _PAGE = re.compile(r"/|/runs|/run/\d+/")  # these hold no data, and a link can carry no token
 _LOCAL = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?")

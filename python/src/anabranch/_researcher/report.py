@@ -14,12 +14,12 @@ from anabranch._base.documents import Document
 from anabranch._base.presence import exists
 from anabranch._base.tabulation import Lines, lines_of, table_cell
 from anabranch._protocol.privacy._schemes import in_words, scheme_of
-from anabranch._protocol.privacy._shortening import METRIC as SHORTENED
-from anabranch._questions.analyses.reports import SECTIONS, printed_lines, with_current_notes
 from anabranch._researcher import comparison, provenance
 from anabranch._researcher.comparison import Row
 from anabranch._researcher.run import Run, explanation
 from anabranch._researcher.scores import is_spared_in, main_metrics, rollbacks_text, score_text
+lazy from anabranch._protocol.privacy._shortening import METRIC as SHORTENED
+lazy from anabranch._questions.analyses.reports import SECTIONS, printed_lines, with_current_notes
 
 FILE = "report.html"
 MAX_CURVES, MAX_POINTS, MAX_ROWS = 3, 400, 30

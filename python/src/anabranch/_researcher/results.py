@@ -8,20 +8,20 @@ import contextlib
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
-from anabranch._questions import statistics
-from anabranch._questions.analyses.reports import with_current_notes
-from anabranch._questions.disclosure.limits import FEWEST_SITES
-from anabranch._questions.stored import limit_notes
-from anabranch._questions.stored.digits import CONTRIBUTORS, Totals
-from anabranch._questions.stored.statistics import INTERPOLATED, layout_of, summarize
-from anabranch._questions.totals.prepared_query import read_query
-from anabranch._questions.totals.query import LAYOUT, Query
-from anabranch._questions.totals.summary import PERCENTILES
-from anabranch._researcher import analyses, evaluations
 from anabranch._researcher.run import Run, explanation, is_complete
 from anabranch._researcher.scores import metrics_of
-from anabranch._researcher.stored_totals import totals_of
 from anabranch.errors import AnabranchError
+lazy from anabranch._questions import statistics
+lazy from anabranch._questions.analyses.reports import with_current_notes
+lazy from anabranch._questions.disclosure.limits import FEWEST_SITES
+lazy from anabranch._questions.stored import limit_notes
+lazy from anabranch._questions.stored.digits import CONTRIBUTORS, Totals
+lazy from anabranch._questions.stored.statistics import INTERPOLATED, layout_of, summarize
+lazy from anabranch._questions.totals.prepared_query import read_query
+lazy from anabranch._questions.totals.query import LAYOUT, Query
+lazy from anabranch._questions.totals.summary import PERCENTILES
+lazy from anabranch._researcher import analyses, evaluations
+lazy from anabranch._researcher.stored_totals import totals_of
 
 
 def result_of(run: Run, task: str) -> Document:

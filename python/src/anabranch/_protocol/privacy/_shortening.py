@@ -5,12 +5,12 @@ from __future__ import annotations
 
 import os
 
-import numpy as np
+lazy import numpy as np
 
-from anabranch._protocol.codec.ranges import saturated
-from anabranch._protocol.codec.values import Floats
-from anabranch._protocol.privacy.keys import KEY_BYTES, KeyStream, derive
 from anabranch._protocol.wire.features import PREFIX
+lazy from anabranch._protocol.codec.ranges import saturated
+lazy from anabranch._protocol.codec.values import Floats
+lazy from anabranch._protocol.privacy.keys import KEY_BYTES, KeyStream, derive
 
 METRIC = PREFIX + "shortened"
 

@@ -9,8 +9,8 @@ import re
 import socket
 from typing import Any
 
-from anabranch._protocol.invitation import Invitation
 from anabranch.errors import AnabranchError
+lazy from anabranch._protocol.invitation import Invitation
 
 FORMAT = 1
 # ApiVersions version 0: length, key, version, correlation id and an empty client id.

@@ -2,7 +2,7 @@
 """What a site states in its check-in, and the reserved keys of a plan."""
 from __future__ import annotations
 
-from anabranch._protocol.wire.records import Fields
+lazy from anabranch._protocol.wire.records import Fields
 
 PROTOCOL = 7  # in check-ins, reports and submissions; see docs/protocol.md
 FEATURES = "tensor-lists", "link-rates"

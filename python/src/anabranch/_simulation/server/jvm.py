@@ -17,8 +17,8 @@ from anabranch._simulation.server.platforms import refuse_windows
 from anabranch.errors import AnabranchError
 from anabranch._simulation.server.jvm_process import JvmProcess, Launch
 from anabranch._simulation.server.kept_jvm import KEPT, keep_seconds
-from anabranch._protocol.privacy._simulated_floor import SimulatedFloor
-from anabranch._protocol.privacy.floor import PrivacyFloor
+lazy from anabranch._protocol.privacy._simulated_floor import SimulatedFloor
+lazy from anabranch._protocol.privacy.floor import PrivacyFloor
 
 JAVA_RELEASE = 25
 MAIN = "anabranch.local.LocalFederationMain"
