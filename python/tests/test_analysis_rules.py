@@ -184,7 +184,7 @@ def test_a_diverged_state_and_a_missing_site_are_detected():
         run(steps)
 
     steps = started(tables(4), COX)
-    run(steps, lambda request: request.about == "numbers of rows")
+    run(steps, lambda request: "numbers of rows" in request.about)
     with pytest.raises(AnabranchError, match="other sites than the first"):
         steps[0].take(added([each.request for each in steps[:3]]))
 

@@ -50,7 +50,7 @@ def seen(sites, given):
         problem = refusal
     else:
         problem = None
-    return sums[[about for about, _ in sums].index("numbers of rows"):], problem
+    return sums[["numbers of rows" in about for about, _ in sums].index(True):], problem
 
 
 def few(rows, count):
@@ -71,8 +71,8 @@ def test_no_sum_before_a_refusal_counts_the_few_rows(analysis, changes, count):
     sums, refusal = seen(hospitals(**changes(count)), analysis)
     assert "fewer than 5 rows of all sites are set apart" in str(refusal)
     # Apart from the number of all rows, each number is 0 or looks random.
-    assert sums[0][1].tolist() == [1100, 0]
-    assert not [about for about, total in sums[1:] if ((total > 0) & (total < 200)).any()]
+    assert 1100 in sums[0][1]
+    assert not [about for about, total in sums if ((total > 0) & (total < 200)).any()]
 
 
 def test_a_shared_baseline_adds_up_no_small_count_by_time():

@@ -107,7 +107,7 @@ def test_a_column_that_is_stated_to_differ_gives_the_pooled_fit_and_the_others_a
         fitted(sites, given | {"differs_by_site": ["height"]})
 
 
-@pytest.mark.parametrize("steps", [1, unit_check.LATEST, 500])
+@pytest.mark.parametrize("steps", [5, unit_check.LATEST, 500])
 def test_an_app_is_checked_once_and_a_long_one_stops_early(steps):
     def analyze(table):
         for _ in range(steps):

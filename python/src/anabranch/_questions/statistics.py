@@ -93,9 +93,10 @@ class Statistics:
         selection = yield from cohort.select(self._cohort, limits, None, [
             cohort.Column(each.name, row_sets.has_value(self._preparation, each.name),
                           functools.partial(self._present, each)) for each in asked])
+        facts = yield from selection.counting
         chosen = {each.name: own for each, own in zip(asked, selection.columns, strict=True) if own.parts}
         cuts = order_statistics.cuts_for(2 * len(PERCENTILES) * sum(not each.categories for each in asked))
-        ordered, is_near = Spool(self._folder), selection.is_near(limits)
+        ordered, is_near = Spool(self._folder), selection.is_near(facts, limits)
 
         def described(column: Column) -> Program[Document]:
             if column.name not in chosen:
@@ -110,12 +111,12 @@ class Statistics:
 
         steps: list[Program[Any]] = [self._other_units(limits, chosen),
                                      summaries.in_batches(map(described, columns), COLUMNS_AT_ONCE)]
-        rows, (differing, found) = selection.facts["rows"], (yield from together(steps))
+        rows, (differing, found) = facts["rows"], (yield from together(steps))
         found = [{"column": column.name, "count": own["count"],
                   "missing": None if own["count"] is None else rows - own["count"], **own}
                  for column, own in zip(columns, found, strict=True)]
         notes = [*without_other_units(self._preparation, differing, found), *_notes(found, chosen, limits),
-                 *selection.facts["notes"]]
+                 *facts["notes"]]
         if is_near and not all(each.categories for each in asked):
             notes.append("there are no histograms, because they would differ from those of the whole table "
                          "or of an earlier answer by single rows")
@@ -125,7 +126,7 @@ class Statistics:
         return {"rows": rows, "columns": found,
                 "sites": [each for each in limits.seat.sites if each not in empty],
                 "notes": notes,
-                **{key: selection.facts[key] for key in ["flow"] if key in selection.facts}}
+                **{key: facts[key] for key in ["flow"] if key in facts}}
 
     def _other_units(self, limits: Limits, chosen: Iterable[str]) -> Program[list[str]]:
         """A suppressed column has no part in the check, which would show the rough size of its values."""

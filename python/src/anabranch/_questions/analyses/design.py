@@ -157,7 +157,13 @@ class Design:
     def require_pooled(self, *views: View) -> Program[None]:
         for view in views:
             if view.within_sites:
-                yield from self._limits.require_varied_within([*self.terms, *view.responses], view.rows)
+                yield from self.require_varied_within(view)
+        yield from self.require_no_small_group(*views)
+
+    def require_varied_within(self, view: View) -> Program[None]:
+        return self._limits.require_varied_within([*self.terms, *view.responses], view.rows)
+
+    def require_no_small_group(self, *views: View) -> Program[None]:
         # The check finds only exact relations, and a logarithm or a ratio would hide one.
         inputs = [column_of(name, self._rows[name]) for name in inputs_of(self._analysis)]
         yield from self._limits.require_design(*(view._replace(terms=[*inputs, *view.terms])

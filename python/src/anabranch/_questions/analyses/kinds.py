@@ -38,7 +38,7 @@ from anabranch._questions.analyses.rows import Memory, Rows, inputs_of, read_row
 from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.seat import Seat
-from anabranch._questions.totals.program import Program, Replay
+from anabranch._questions.totals.program import Program, Replay, together
 from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import chunk_rows
 
@@ -96,12 +96,12 @@ def require_fit(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze
 def program(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | None = None,
             max_memory: int | None = None) -> Program[Document]:
     """limits: as agreed"""
-    analysis, rows, facts = yield from selection.selected(analysis, rows, limits)
+    analysis, rows, counting = yield from selection.selected(analysis, rows, limits)
     if SITE in analysis.columns:
         require_room(memory_of(analysis), len(rows), max_memory)
     own = (own_analysis.program(analysis, rows, analyze) if analyze
            else _PROGRAMS[analysis.kind](analysis, rows, limits))
-    fit = yield from unit_check.with_check(own, analysis, rows, limits)
+    facts, fit = yield from together([counting, unit_check.with_check(own, analysis, rows, limits)])
     return fit | {"selection": facts} | ({} if analyze else {"dropped": [facts["dropped"], 0]})
 
 

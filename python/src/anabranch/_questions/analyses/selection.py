@@ -56,10 +56,10 @@ def _has_value(analysis: Analysis, name: str) -> str:
 
 
 def selected(analysis: Analysis, rows: Rows, limits: Limits, is_fitted: bool = False
-             ) -> Program[tuple[Analysis, Rows, Document]]:
-    """Returns the analysis with its sites and merged groups, and the rows to use.
+             ) -> Program[tuple[Analysis, Rows, Program[Document]]]:
+    """Returns the analysis with its sites and merged groups, the rows to use, and a program that counts them.
 
-    The document has the "empty" sites, and the facts of `flow_chart.counted`.
+    That one returns the "empty" sites, and the facts of `flow_chart.counted`.
     is_fitted: whether "@site" already has its categories and its column
     """
     own, seat = cohort_of(analysis, rows), limits.seat
@@ -72,7 +72,8 @@ def selected(analysis: Analysis, rows: Rows, limits: Limits, is_fitted: bool = F
         cohort.Column(name, _has_value(analysis, name),
                       functools.partial(lambda each: ~np.isnan(each), rows[name]))
         for name in names])
-    facts, columns = found.facts | {"empty": empty}, _kept(rows, names, found)
+    facts: Document = {"empty": empty}
+    columns, notes = _kept(rows, names, found), list[str]()
     if group := analysis.options.get("group"):
         parts, values = found.rows.parts, analysis.categories[group]
         labels = [" or ".join(values[each] for each in part) for part in parts]
@@ -81,10 +82,15 @@ def selected(analysis: Analysis, rows: Rows, limits: Limits, is_fitted: bool = F
                                   float)[columns[group].astype(int)]
         analysis = dataclasses.replace(analysis, categories=analysis.categories | {group: labels})
         facts["groups"] = labels
-        facts["notes"] += [f"the groups {listed([values[each] for each in part])} are merged, because one of "
-                           f"them would show {limits.rule}" for part in parts if part[1:]]
+        notes = [f"the groups {listed([values[each] for each in part])} are merged, because one of them "
+                 f"would show {limits.rule}" for part in parts if part[1:]]
+
+    def counting() -> Program[Document]:
+        counted = yield from found.counting
+        return counted | facts | {"notes": counted["notes"] + notes}
+
     chosen = dict(zip(names, found.columns, strict=True))
-    return analysis, dataclasses.replace(rows, columns=columns, dropped=0, chosen=chosen), facts
+    return analysis, dataclasses.replace(rows, columns=columns, dropped=0, chosen=chosen), counting()
 
 
 def _groups(analysis: Analysis, rows: Rows) -> Groups | None:

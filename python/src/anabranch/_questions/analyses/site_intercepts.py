@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
+from typing import Any
 
 import numpy as np
 
@@ -55,8 +56,8 @@ def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Documen
         if not (has_one_outcome or objects):
             return (yield from whole.fit())
         cause = ONE_OUTCOME if has_one_outcome else SMALL_GROUP
-    yield from model.count()
-    yield from own.count()
+    _, refusal = yield from together([model.count(), own.tests()])
+    yield from own.count(refusal)
     yield from model.standardize(own.weights(), [own.rows])
     yield from model.scale_weights()
     return (yield from own.solve()) | {"no_intercepts": cause}
@@ -64,20 +65,21 @@ def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Documen
 
 def _with_comparison(model: Glm, limits: Limits) -> Program[Document]:
     """Adds the adjusted slopes to a pooled fit, or the reason why there are none."""
-    def adjusted(own: OwnIntercept) -> Program[Document]:
+    def adjusted() -> Program[Document]:
         try:  # all sites find the same here, because the check of a site's own rows covers both fits
-            yield from own.count()
+            yield from own.count(refusal)
             yield from model.design.require_low_leverage(own.weights(), [own.rows])
             fit = yield from own.solve()
-        except RefusalError as refusal:
-            return {"cause": refusal.cause}
+        except RefusalError as refused:
+            return {"cause": refused.cause}
         except FitError as problem:
             return {"cause": str(problem)}
         return {key: fit[key] for key in ("names", "params", "covariance", "intercepts")}
 
     own = OwnIntercept(model, limits)
-    start = yield from model.prepare()
-    pooled, second = yield from together([model.solve(start), adjusted(own)])
+    first: list[Program[Any]] = [model.prepare(), own.tests()]
+    start, refusal = yield from together(first)
+    pooled, second = yield from together([model.solve(start), adjusted()])
     return pooled | {"adjusted": second}
 
 
@@ -99,15 +101,30 @@ class OwnIntercept:
         self.rows = np.arange(len(y) * bool(is_finite))
         self._view = model.view._replace(rows=self.rows, within_sites=True)
 
-    def count(self) -> Program[None]:
-        """Checks the sums within sites, after the model has checked those of all rows."""
-        design, limits = self._model.design, self._limits
-        yield from limits.require_hidden_means(len(self.rows))
-        (sites,), = yield Request("whether the site has an intercept", [counts([len(self._model.y) > 0])])
-        self._sites = int(sites)
-        limits.require_rows(len(design.names) + self._sites, pooled=design.rows)
-        design.require_more_rows(len(design.names) + self._sites)
-        yield from design.require_pooled(self._view)
+    def tests(self) -> Program[RefusalError | None]:
+        """The first checks of the sums within sites. They show no value, so they can run beside others."""
+        def refusal_of(check: Program[None]) -> Program[RefusalError | None]:
+            try:
+                return (yield from check)
+            except RefusalError as refusal:
+                return refusal
+
+        found = yield from together(map(refusal_of, [self._limits.require_hidden_means(len(self.rows)),
+                                                     self._model.design.require_varied_within(self._view)]))
+        return next(filter(None, found), None)
+
+    def count(self, refusal: RefusalError | None) -> Program[None]:
+        """The other checks, after the model has checked the sums of all rows. refusal: from `tests`"""
+        def sites() -> Program[None]:
+            (total,), = yield Request("whether the site has an intercept", [counts([len(self._model.y) > 0])])
+            self._sites = int(total)
+            self._limits.require_rows(len(design.names) + self._sites, pooled=design.rows)
+            design.require_more_rows(len(design.names) + self._sites)
+
+        if refusal:
+            raise refusal
+        design = self._model.design
+        yield from together([sites(), design.require_no_small_group(self._view)])
 
     def weights(self) -> Callable[[Array], Array]:
         """Those of the rows in the first information, so that the check of leverage shows nothing more."""

@@ -94,15 +94,18 @@ class Chosen(NamedTuple):
 
 
 class Selection(NamedTuple):
-    """columns: whose parts consist of the indices of `rows.parts`. facts: as `flow_chart.counted` returns"""
+    """columns: whose parts consist of the indices of `rows.parts`
+
+    counting: `flow_chart.counted`, which has not begun, so that it can share the sums of a fit
+    """
 
     rows: Chosen
     columns: list[Chosen]
-    facts: Document
+    counting: Program[Document]
 
-    def is_near(self, limits: Limits) -> bool:
+    def is_near(self, facts: Document, limits: Limits) -> bool:
         """Whether so few rows lie between this and another answer that fine bins would show each of them."""
-        excluded = sum(each["excluded"] or 0 for each in self.facts.get("flow", ()))
+        excluded = sum(each["excluded"] or 0 for each in facts.get("flow", ()))
         return limits.pooled > 1 and (self.rows.has_further or 0 < excluded < NEAR * limits.pooled)
 
 
@@ -138,7 +141,7 @@ def having(sites: Sequence[str]) -> str:
 
 def select(cohort: Cohort, limits: Limits, groups: Groups | None = None, columns: Sequence[Column] = ()
            ) -> Program[Selection]:
-    """Merges small groups, leaves out further rows where two answers would be close, and counts the flow."""
+    """Merges small groups, and leaves out further rows where two answers would be close."""
     size = cohort.complete.bit_count()
     groups = groups or Groups(1, np.zeros(size, np.int8), lambda part: [])
     sizes = np.bincount(groups.indices, minlength=groups.size)
@@ -146,7 +149,7 @@ def select(cohort: Cohort, limits: Limits, groups: Groups | None = None, columns
     if limits.is_off:
         alone = Chosen([[index] for index in range(len(parts))])
         return Selection(Chosen(parts), [alone] * len(columns),
-                         (yield from flow_chart.counted(cohort.preparation, cohort.flow, size, limits)))
+                         flow_chart.counted(cohort.preparation, cohort.flow, size, limits))
     turns = (_Turn(cohort, limits, groups, parts, turn) for turn in itertools.count())
     while True:
         rows, is_close = yield from (turn := next(turns)).rows()
@@ -154,8 +157,8 @@ def select(cohort: Cohort, limits: Limits, groups: Groups | None = None, columns
         if (yield from turn.answers.commit()):
             break
     flow = cohort.flow._replace(further=len(rows.left_out), has_further=rows.has_further, is_close=is_close)
-    return Selection(rows, chosen, (yield from flow_chart.counted(cohort.preparation, flow,
-                                                                  size - len(rows.left_out), limits)))
+    return Selection(rows, chosen,
+                     flow_chart.counted(cohort.preparation, flow, size - len(rows.left_out), limits))
 
 
 class _Turn:

@@ -45,8 +45,9 @@ def program(model: FittedModel, rows: Rows, limits: Limits, floor: PrivacyFloor 
     if withheld and len(limits.seat.sites) - len(withheld) < limits.terms.sites:
         limits.seat.on_sites(limits.seat.sites)
         return (yield from scores(dataclasses.replace(own, is_withheld=True), withheld, limits))
-    _, used, facts = yield from selected(analysis, Rows.empty(analysis) if own.is_withheld else rows, limits,
-                                         is_fitted=True)
+    _, used, counting = yield from selected(analysis, Rows.empty(analysis) if own.is_withheld else rows,
+                                            limits, is_fitted=True)
+    facts = yield from counting
     if not own.is_withheld:
         own = scored(model, used).within(dataclasses.replace(floor, min_rows=1), lambda warning: None)
     found = yield from scores(own, withheld, limits)
