@@ -38,7 +38,7 @@ class Jars(BuildHookInterface):  # type: ignore[type-arg]
         assert job and cli
         files = {root / "server/local/target/launcher/jvm.options": "jvm.options",
                  launcher / "jvm.options": "cli.options", launcher / "jvm-serve.options": "jvm-serve.options",
-                 job: "job/anabranch-job.jar"}
+                 launcher / "jvm-short.options": "jvm-short.options", job: "job/anabranch-job.jar"}
         self._scratch = tempfile.TemporaryDirectory()
         scratch = pathlib.Path(self._scratch.name)
         # The job jar is on the class path too, so the jars that it contains are left out.

@@ -26,14 +26,21 @@ def test_a_protected_simulation_is_optimized_sooner(kind, size, optimizes):
     assert ("-XX:TieredStopAtLevel=4" in process.call_args.args[1].flags) == optimizes
 
 
-@pytest.mark.parametrize("command", ["serve", "status"])
-def test_only_serve_gets_its_flags(monkeypatch, command):
+@pytest.mark.parametrize(("command", "own"), [("serve", ["serve"]), ("config", ["short"]), ("model", [])])
+def test_a_command_gets_the_flags_of_its_workload(monkeypatch, command, own):
     monkeypatch.setattr(launcher, "_find_jars", lambda: (jvm.Build("", OPTIONS), ""))
     monkeypatch.setattr(jvm, "find_java", str)
     monkeypatch.setattr("sys.argv", ["anabranch", command])
     with mock.patch("os.execve", side_effect=InterruptedError) as started:
         pytest.raises(InterruptedError, launcher.main)
-    assert (f"@{SERVE}" in started.call_args.args[1]) == (command == "serve")
+    assert re.findall(r"/jvm-(\w+)\.options", " ".join(started.call_args.args[1])) == own
+
+
+@pytest.mark.parametrize("script", ["anabranch", "deploy/anabranch"])
+def test_all_launchers_have_the_same_short_commands(script):
+    text = (pathlib.Path(__file__).parents[2] / script).read_text("utf-8").replace("\\\n", "")
+    listed = re.findall(r"[a-z-]+", re.search(r"(.*)\) workload=short", text)[1])
+    assert listed == [name for name, workload in launcher._WORKLOADS.items() if workload == "short"]
 
 
 @pytest.mark.skipif(bool(built()), reason="needs Java")
@@ -47,7 +54,8 @@ def test_serve_keeps_both_compilers_and_accepts_another_collector(own, collector
 
 
 @pytest.mark.parametrize(("command", "own"), [
-    ("serve", ["serve"]), ("opener", ["serve"]), ("quickstart", ["quickstart"]), ("status", [])])
+    ("serve", ["serve"]), ("opener", ["serve"]), ("quickstart", ["quickstart"]), ("invite", ["short"]),
+    ("status", [])])
 def test_the_container_passes_the_flags_of_the_command(tmp_path, command, own):
     (tmp_path / "java").symlink_to("/bin/echo")
     script = pathlib.Path(__file__).parents[2] / "deploy/anabranch"

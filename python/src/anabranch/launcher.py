@@ -16,12 +16,17 @@ from anabranch._commands.command_line import HELP, CommandLine, command_names, o
 from anabranch._simulation.server.platforms import refuse_windows
 from anabranch.errors import AnabranchError
 lazy from anabranch._base.version import installed_version
+lazy from anabranch._commands.served_invite import invite_through_server
 lazy from anabranch._protocol.wire import signing_key
 lazy from anabranch._simulation.server import jvm
 lazy from anabranch._simulation.server._java_locale import with_unicode_paths
 
 MAIN = "anabranch.cli.Anabranch"
 _SERVER_COMMANDS = "serve", "run-manager", "run", "simulate", "quickstart"
+# The commands with JVM flags of their own, which are in jvm-WORKLOAD.options.
+_WORKLOADS = dict.fromkeys(("serve", "run-manager", "opener"), "serve") | dict.fromkeys(
+    ("invite", "config", "topics", "clients", "keys", "jar", "doctor", "rounds", "pause", "resume", "finish",
+     "stop-after", "limit", "rollback", "evaluate", "mark-restored"), "short")
 _WRONG_USAGE = 2  # as argparse and picocli exit
 
 
@@ -41,8 +46,10 @@ def main() -> NoReturn:
     is_python = line.command in dispatch.COMMANDS
     if line.command and is_python and not line.wants_version:
         dispatch.execute(name, line.command, line.arguments, line.verbose)
+    if sys.argv[1:2] == ["invite"] and (status := invite_through_server(name, sys.argv[2:])) is not None:
+        sys.exit(status)
     try:
-        command = [*java_command(name, line.command in ("serve", "run-manager", "opener")),
+        command = [*java_command(name, _WORKLOADS.get(line.command or "")),
                    *(["--version"] if is_python else sys.argv[1:])]
     except AnabranchError as problem:
         _run_without_java(name, line, problem)
@@ -95,11 +102,11 @@ def _shortest(program: str) -> str:
     return name if found == given else program.replace(os.sep, "/")
 
 
-def java_command(name: str, serves: bool = False) -> list[str]:
+def java_command(name: str, workload: str | None = None) -> list[str]:
     """The command line up to the user's arguments."""
     build, location = _find_jars()
-    of_serve = build.options.with_name("jvm-serve.options")  # the jars of earlier releases have none
-    files = [build.options, of_serve] if serves and of_serve.is_file() else [build.options]
+    own = build.options.with_name(f"jvm-{workload}.options")  # the jars of earlier releases lack some
+    files = [build.options, own] if workload and own.is_file() else [build.options]
     return [jvm.find_java(), *(f"@{file}" for file in files), location, f"-Danabranch.command={name}",
             f"-Danabranch.python={sys.executable}", *jvm.java_arguments(build), MAIN]
 

@@ -70,8 +70,7 @@ public final class Anabranch {
 
   /** The commands, ready to be executed. */
   static CommandLine commandLine() {
-    Anabranch root = new Anabranch();
-    CommandLine commands = new CommandLine(root);
+    CommandLine commands = new CommandLine(new Anabranch());
     ContributedCommands contributed =
         new ContributedCommands(ServiceLoader.load(CommandProvider.class));
     contributed.addTo(commands, OptionalCommand.QUICKSTART);
@@ -81,6 +80,16 @@ public final class Anabranch {
     commands.addSubcommand(HelpCommand.class);
     RunOption.addTo(commands);
     CommandList.showIn(commands);
+    return configured(commands);
+  }
+
+  /** Only one command, because building all of them takes longer than running some. */
+  static CommandLine commandLine(Class<?> command) {
+    return configured(new CommandLine(new Anabranch()).addSubcommand(command));
+  }
+
+  private static CommandLine configured(CommandLine commands) {
+    Anabranch root = commands.getCommand();
     commands.getCommandSpec().preprocessor(new LeadingOptions());
     return commands
         .setExecutionStrategy(parsed -> {

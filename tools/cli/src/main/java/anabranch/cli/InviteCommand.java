@@ -129,7 +129,8 @@ final class InviteCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws ConfigException, IOException {
-    FederationConfig config = options.load();
+    FederationConfig config =
+        options.load(warning -> spec.commandLine().getErr().println("warning: " + warning));
     if (sampleBound.value(config, spec.commandLine()) != null && withoutKey) {
       throw new ParameterException(
           spec.commandLine(),

@@ -145,6 +145,7 @@ final class ServeCommand implements Callable<Integer> {
           Thread.sleep(Long.MAX_VALUE);
         }
         StaleFiles.delete(folder.flink());
+        page.addOperatorRoute(ServedInvite.ROUTE, ServedInvite::answer);
         RunManager runs =
             RunManager.start(folder.path(), runHost(federation, folder, login), page, out);
         try (runs) {

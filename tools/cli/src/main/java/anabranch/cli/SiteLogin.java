@@ -33,8 +33,8 @@ record SiteLogin(FederationConfig config, String name) {
 
   /** Creates the login, and revokes the name's earlier ones. */
   void create(KafkaAccess access, Role role, Bandwidth upload) {
-    revoke();
     try (Logins logins = connect()) {
+      revoke(logins);
       logins.create(
           access.settings().get("sasl.username"),
           access.settings().get("sasl.password"),
@@ -46,10 +46,14 @@ record SiteLogin(FederationConfig config, String name) {
   /** Returns whether the name has ever had a login. */
   boolean revoke() {
     try (Logins logins = connect()) {
-      List<Logins.Login> all = logins.named(name);
-      all.stream().filter(each -> each.role() != null).forEach(each -> logins.revoke(each.user()));
-      return !all.isEmpty();
+      return revoke(logins);
     }
+  }
+
+  private boolean revoke(Logins logins) {
+    List<Logins.Login> all = logins.named(name);
+    all.stream().filter(each -> each.role() != null).forEach(each -> logins.revoke(each.user()));
+    return !all.isEmpty();
   }
 
   private Logins connect() {

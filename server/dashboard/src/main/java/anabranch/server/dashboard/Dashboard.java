@@ -145,6 +145,30 @@ public final class Dashboard implements AutoCloseable {
     runs = source;
   }
 
+  /** Answers the body of a request with JSON. */
+  public interface OperatorRoute {
+    String answer(byte[] body) throws Exception;
+  }
+
+  /** Adds a command below {@code /runs/}, which requires the token in the server's folder. */
+  public void addOperatorRoute(String name, OperatorRoute route) {
+    server.createContext(
+        "/runs/" + name,
+        exchange -> {
+          if (runs == null || !runs.isOperator(exchange)) {
+            answer(exchange);
+            return;
+          }
+          try {
+            String json = route.answer(exchange.getRequestBody().readAllBytes());
+            send(exchange, HttpURLConnection.HTTP_OK, "application/json", json);
+          } catch (Exception e) {
+            // The server closes the connection of a handler that throws.
+            throw new IOException(e);
+          }
+        });
+  }
+
   /** Counts a local folder of checkpoints as part of the federation's disk use. */
   public void checkpointsIn(Path folder) {
     view.disk().include(folder);
