@@ -2,14 +2,14 @@
 """The `anabranch` command: runs the Python commands, and starts a JVM for the others."""
 from __future__ import annotations
 
-import difflib
 import os
 import pathlib
 import shutil
 import signal
-import subprocess
 import sys
 from typing import NoReturn
+lazy import difflib
+lazy import subprocess
 
 from anabranch._commands import dispatch
 from anabranch._commands.command_line import HELP, CommandLine, command_names, overview

@@ -8,13 +8,13 @@ identifies exactly what a reviewer has read.
 from __future__ import annotations
 
 import dataclasses
-import hashlib
 import io
 import pathlib
 import re
-import tarfile
-import tokenize
 from collections.abc import Mapping
+lazy import hashlib
+lazy import tarfile
+lazy import tokenize
 
 from anabranch.errors import AnabranchError
 

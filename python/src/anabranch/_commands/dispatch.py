@@ -7,10 +7,10 @@ import importlib
 import io
 import signal
 import sys
-import traceback
 import warnings
 from collections.abc import Callable, Sequence
 from typing import Any, NoReturn
+lazy import traceback
 
 from anabranch._base.printable import printable
 from anabranch.errors import AnabranchError, AnabranchWarning

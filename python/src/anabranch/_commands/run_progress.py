@@ -6,10 +6,10 @@ from __future__ import annotations
 import itertools
 import os
 import re
-import statistics
 import sys
 import time
 from collections.abc import Sequence
+lazy import statistics
 
 from anabranch._base.documents import Document
 from anabranch._base.printable import printable

@@ -4,11 +4,11 @@
 from __future__ import annotations
 
 import contextlib
-import http.client
 import os
 import pathlib
-import urllib.parse
 from typing import Any
+lazy import http.client
+lazy import urllib.parse
 
 from anabranch._base import documents
 from anabranch._base.presence import exists

@@ -6,8 +6,8 @@ import json
 import os
 import pathlib
 import re
-import socket
 from typing import Any
+lazy import socket
 
 from anabranch.errors import AnabranchError
 lazy from anabranch._protocol.invitation import Invitation
