@@ -58,7 +58,7 @@ def test_it_applies_the_stated_format(check):
     (TRAIN, ROWS.replace(";b", ";b;"), ["line 3, data row 2 has 5 fields"]),
     (TRAIN, "ward,x,y\na,1,1\nb,2,2\nc,4,4\nTotal,7,7\n", ["row of totals"]),
     (TRAIN, "age,sex\n", ["no rows"]), (TRAIN, "", ["no rows"]),
-    (STATISTICS, "PK\3\4", ["workbook"]),
+    (STATISTICS, "PK\3\4", ["damaged or cut off"]),
     (TRAIN + "tables: {train: {rename: {alter: age}}}", ROWS, ["renames 'alter'"]),
     (TRAIN + "tables: {train: {columns: {agee: {missing: 9}}}}", ROWS, ["'agee'"]),
     ("data: {a: none.csv, b: rows.csv}", "x,y\n1\n", ["none.csv does not exist", "1 fields"])])

@@ -155,7 +155,7 @@ def test_a_file_reads_like_a_clean_one(tmp_path, content):
     (EUROPEAN.replace("1000,0", "1.000"), "'größe' has commas and points"),
     ('größe,ward,n\n"1,200",Süd,1\n7,Süd,1\n8,Süd,1', "or thousands separators"),
     ("größe;ward;n\n1.200;Süd;1\n950;Süd;1\n2.300;Süd;1", "or thousands separators"),
-    (b"PK\3\4", "a workbook"),
+    (b"PK\3\4", "damaged or cut off"),
     ("", "'größe' is missing"),
 ])
 def test_a_wrong_table_is_refused_without_telling_its_values(tmp_path, content, message):

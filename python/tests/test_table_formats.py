@@ -1,168 +1,184 @@
 # SPDX-License-Identifier: Apache-2.0
-"""What a site states under `tables` in site.yaml applies wherever its files are read."""
+"""Workbooks, files of statistics packages and compressed files keep their meaning."""
 
-import json
-import os
-import subprocess
+import bz2
+import datetime
+import functools
+import gzip
+import lzma
 import sys
-from decimal import Decimal
-from types import SimpleNamespace
+import zipfile
+from compression import zstd
 
 import numpy as np
 import pytest
-from manual import ROOT, needs_manual
+from stated_tables import days, described, numbers, values
 
-from anabranch import AnabranchError, read_table
-from anabranch._simulation import app as simulation
-from anabranch._site.policy.site_config import SiteConfig
-from anabranch._tables.columns import read_columns
-from anabranch._tables.table_format import declare
+from anabranch import read_table
+from anabranch._base.optional import MissingPackages
+from anabranch._tables import labeled_table, tables
+from anabranch._tables.table_format import declared
+from anabranch._tables.tables import TableError
 
-pd = pytest.importorskip("pandas")
-pytest.importorskip("pyarrow")
-NAN = np.nan
-EXPORT = "Wiek;masa;miasto;bmi\n61;3.250;Łódź;22.1\n999;-99,0;-99;n.d.\n-99;999;Kraków;24.125\n"
-FORMAT = """
-    encoding: windows-1250
-    decimal: comma
-    missing: [-99, N.D.]
-    rename: {Wiek: age, masa: weight.g}
-    columns:
-      age: {missing: 999}
-      bmi: {decimal: point}
-"""
+pd, openpyxl, pyreadstat = map(pytest.importorskip, ("pandas", "openpyxl", "pyreadstat"))
+CSV = "age;sex\n" + "61,5;F\n55;M\n" * 40
 
 
-@pytest.fixture
-def site(tmp_path):
-    def configure(stated, data="rows"):
-        (tmp_path / "site.yaml").write_text(f"data:\n  train: {data}\ntables:\n  train: {stated}\n", "utf-8")
-        config = SiteConfig.read(tmp_path / "site.yaml")
-        assert config == SiteConfig.read(tmp_path / "site.yaml")
-        declare(json.loads(json.dumps(config.tables)))
-        return config.data["train"]
-
-    yield configure
-    declare({})
+@pytest.fixture(autouse=True, params=[1, 100_000], ids=["by-row", "whole"])
+def chunks(request, monkeypatch):
+    monkeypatch.setattr(tables, "CHUNK_CELLS", request.param)
+    monkeypatch.setattr(labeled_table, "BLOCK_BYTES", 200 * request.param)
 
 
-def test_statistics_and_apps_read_by_the_stated_format(site):
-    file = site(FORMAT)
-    file.write_bytes(EXPORT.encode("cp1250"))
-    expected = [[61, NAN, NAN], [3250, NAN, 999], [22.1, NAN, 24.125]]
-    table = read_table(file, ["age", "weight.g", "bmi"], text="miasto")
-    np.testing.assert_array_equal(table.iloc[:, :3].T, expected)
-    assert table["miasto"].tolist() == ["Łódź", "", "Kraków"]
-    (*numbers, cities), = read_columns(file, {"age": None, "weight.g": None, "bmi": None, "miasto": ["Łódź"]})
-    np.testing.assert_array_equal(numbers, expected)
-    assert cities.tolist() == [0, -1, 1]
+def workbook(path, *rows, change=lambda sheet: None):
+    book = openpyxl.Workbook()
+    for row in rows:
+        book.active.append(row)
+    change(book.active)
+    book.save(path)
+    return path
 
 
-@needs_manual
-def test_the_manuals_entries_apply(tmp_path, site):
-    page = (ROOT / "docs/tables.md").read_text("utf-8")
-    (tmp_path / "site.yaml").write_text(page.partition("```yaml\n")[2].partition("```")[0])
-    config = SiteConfig.read(tmp_path / "site.yaml")
-    declare(config.tables)
-    config.data["test"].write_text("Wiek;Kreatynina;bmi\n999;n.d.;22.125\n-99;999;-99\n")
-    np.testing.assert_array_equal(read_table(config.data["test"], ["age", "creatinine", "bmi"]),
-                                  [[NAN, NAN, 22.125], [NAN, 999, NAN]])
+def zipped(path, files):
+    with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
+        for name, content in files.items():
+            archive.writestr(name, content)
+    return path
 
 
-def test_the_format_follows_the_file_however_an_app_names_it(site, tmp_path, monkeypatch):
-    folder = site("{missing: -99, columns: {elsewhere: {missing: 1}}}")
-    (folder / "2024").mkdir(parents=True)
-    for file in folder / "2024/a.csv", tmp_path / "rows.csv", tmp_path / "outside.csv":
-        file.write_text("x,y\n-99,1\n")
-    (tmp_path / "link").symlink_to(folder)
-    (folder / "b.csv").symlink_to(tmp_path / "outside.csv")
-    monkeypatch.chdir(folder)
-    for path in str(folder / "2024/a.csv"), "2024/../2024/a.csv", tmp_path / "link/2024/a.csv", "b.csv":
-        assert read_table(path, "x")["x"].isna().all()
-    assert read_table(tmp_path / "rows.csv", "x")["x"].tolist() == [-99]
+@pytest.mark.parametrize("compress", [gzip.compress, bz2.compress, lzma.compress, functools.partial(
+    zstd.compress, options={zstd.CompressionParameter.checksum_flag: 1})])
+def test_a_compressed_file_is_read_unless_it_is_damaged(tmp_path, compress):
+    (file := tmp_path / "export").write_bytes(content := compress(CSV.encode("utf-16")))
+    assert numbers(file, "age") == [61.5, 55] * 40
+    for damaged in content[:-12], content[:20] + bytes(20) + content[40:]:
+        file.write_bytes(damaged)
+        with pytest.raises(TableError, match="not a readable"):
+            numbers(file, "age")
 
 
-def test_the_innermost_format_applies(tmp_path, site):
-    (tmp_path / "site.yaml").write_text("data: {all: ., test: test.csv}\ntables: {all: {missing: 1}}\n")
-    (tmp_path / "test.csv").write_text("x,y\n1,2\n")
-    declare(SiteConfig.read(tmp_path / "site.yaml").tables)
-    assert read_table(tmp_path / "test.csv", "x")["x"].isna().all()
-    (tmp_path / "site.yaml").write_text(
-        "data: {all: ., test: test.csv}\ntables: {all: {missing: 1}, test: {missing: 2}}\n")
-    declare(SiteConfig.read(tmp_path / "site.yaml").tables)
-    np.testing.assert_array_equal(read_table(tmp_path / "test.csv", ["x", "y"]), [[1, NAN]])
+def test_a_zip_archive_must_hold_one_table(tmp_path):
+    one = {"export/": "", "export/rows.csv": CSV, "__MACOSX/export/._rows.csv": "x"}
+    assert numbers(zipped(tmp_path / "a.zip", one), "age") == [61.5, 55] * 40
+    with pytest.raises(TableError, match="exactly one file"):
+        numbers(zipped(tmp_path / "b.zip", one | {"more.csv": CSV}), "age")
 
 
-def test_a_child_process_inherits_the_format(site):
-    file = site("{missing: -99}")
-    file.write_text("x,y\n-99,1\n")
-    code = "import anabranch, sys; print(anabranch.read_table(sys.argv[1], 'x')['x'].item())"
-    environment = os.environ | {"PYTHONPATH": os.pathsep.join(sys.path)}
-    assert subprocess.check_output([sys.executable, "-c", code, file], env=environment).strip() == b"nan"
+@pytest.mark.parametrize(("content", "cause"), [
+    (b"SQLite format 3\0" + bytes(100), "state a `database` and a `query`"),
+    (gzip.compress(b"RDX3\nX\n"), "R objects"), (gzip.compress(b"$FL2@(#)"), "unpack it"),
+    (b"\r\n<html><table><tr><td>age", "HTML"), (b"<stata_dta><header>", "not a readable Stata file"),
+    (b"\xd0\xcf\x11\xe0" + bytes(600), "damaged")])
+def test_another_format_is_named(tmp_path, content, cause):
+    (file := tmp_path / "rows.xls").write_bytes(content)
+    with pytest.raises(TableError, match=cause):
+        numbers(file, "age")
 
 
-def test_codes_and_names_apply_to_stored_numbers(site):
-    folder = site("{missing: [-99, -99.9], decimal: comma, rename: {A: a}, columns: {e: {missing: []}}}")
-    folder.mkdir()
-    pd.DataFrame({"A": [-99, 1], "b": np.float32([-99.9, 1]), "c": [Decimal("-99.900"), Decimal("1.000")],
-                  "d": ["-99,90", "1"], "e": [-99, 1]}).to_parquet(folder / "part-0.parquet")
-    np.testing.assert_array_equal(read_table(folder, list("abcde")), [[NAN] * 4 + [-99], [1] * 5])
-    indices, = read_columns(folder, {name: ["1", "-99"] for name in "abcde"})
-    assert np.transpose(indices).tolist() == [[-1] * 4 + [1], [0] * 5]
+def test_a_missing_extra_is_named(tmp_path, monkeypatch):
+    monkeypatch.setitem(sys.modules, "python_calamine", None)
+    with pytest.raises(MissingPackages, match=r"pip install python_calamine.*\[formats\]"):
+        numbers(workbook(tmp_path / "a.xlsx", ["age"], [1]), "age")
 
 
-@pytest.mark.parametrize(("mark", "cell"), [
-    ("comma", "1.234.567,5"), ("','", "1\u202f234 567,5"), ("point", "1,234,567.5"), (".", "1'234'567.5")])
-def test_a_stated_mark_permits_thousands_separators(site, mark, cell):
-    file = site(f"{{decimal: {mark}}}")
-    file.write_text(f"x;y\n{cell};{cell}\n.;1\n", "utf-8")
-    np.testing.assert_array_equal(read_table(file, "x")["x"], [1234567.5, NAN])
-    assert read_table(file, categories={"y": [1, 1234567.5]})["y"].tolist() == [1, 0]
+def test_a_workbook_is_read_as_people_fill_it_in(tmp_path):
+    file = workbook(
+        tmp_path / "a.xlsx", [], [None, "Admissions 2024"], [None, "Patient", None, "Laboratory"],
+        [None, "Age\n(years)", "ward", "crp", "admitted"], [None, 61, 1, 3.125, datetime.date(2024, 1, 20)],
+        [], [None, "55", "ICU", "4,5", "21.01.2024"],
+        [None, "#N/A", 1.0, None, datetime.datetime(2024, 1, 22, 9)],
+        change=lambda sheet: (sheet.merge_cells("B3:C3"), sheet.parent.create_sheet("Empty")))
+    with described(file, "decimal: comma, rename: {Age (years): age}"):
+        assert numbers(file, "age") == [61, 55, None] and numbers(file, "crp") == [3.125, 4.5, None]
+        assert values(file, "ward", "1", "ICU") == ["1", "ICU", "1"]
+        assert days(file, "admitted") == ["2024-01-20", "2024-01-21", "2024-01-22"]
 
 
-@pytest.mark.parametrize(("stated", "content", "message"), [
-    ("{decimal: comma}", "x;y\n22.125;1\n22.1;1\n", r"'x' .* decimal mark .*row 2 has '22\.1'"),
-    ("{decimal: point}", "x;y\n0,125;1\n", "'x' .* decimal mark .*'0,125'"),
-    ("{encoding: utf-8}", "x;größe\n1;1\n", "encoding"),
-    ("{columns: {z: {missing: 9}}}", "x;y\n1;1\n", "site.yaml.*'z'"),
-    ("{rename: {y: x}}", "x;y\n1;1\n", "'x' appears twice")])
-def test_a_file_that_contradicts_its_format_is_refused(site, stated, content, message):
-    file = site(stated)
-    file.write_text(content, "cp1252")
-    with pytest.raises(AnabranchError, match=message):
-        read_table(file, "x")
+@pytest.mark.parametrize(("change", "cause"), [
+    (lambda sheet: sheet.append(["d", "#DIV/0!"]), "row 5 of the sheet 'Sheet' has '#DIV/0!'"),
+    (lambda sheet: sheet.append(["d", datetime.date(2024, 5, 1)]), "not numeric"),
+    (lambda sheet: sheet.append(["Total", 7]), "row of totals"),
+    (lambda sheet: sheet.merge_cells("B2:B3"), "merged cells"),
+    (lambda sheet: sheet.parent.create_sheet("2025").append(["id", "x"]), "several sheets.*Sheet, 2025"),
+    (lambda sheet: sheet.cell(1_000_000, 16_000, " "), "stray cells")])
+def test_a_doubtful_workbook_is_refused(tmp_path, change, cause):
+    file = workbook(tmp_path / "a.xlsx", ["id", "x"], ["a", 1], ["b", 2], ["c", 4], change=change)
+    with pytest.raises(TableError, match=cause):
+        numbers(file, "x")
 
 
-@pytest.mark.parametrize(("stated", "message"), [
-    ("{decimal: ';'}", "point or comma"), ("{encoding: klingon}", "an encoding"),
-    ("{encoding: hex}", "an encoding"),
-    ("{mising: -99}", "not a setting"), ("{missing: '-99,9'}", "one code or two"), ("-99", "not a setting"),
-    ("{rename: {a: [b]}}", "new name"), ("{columns: {a: 9}}", "not a setting"),
-    ("{missing: 1}\n  test: {missing: 1}", "names no dataset")])
-def test_a_wrong_entry_is_explained(site, stated, message):
-    with pytest.raises(AnabranchError, match=f"site.yaml: tables.*{message}"):
-        site(stated)
+def test_the_site_chooses_the_sheet(tmp_path):
+    file = workbook(tmp_path / "a.xlsx", ["x"], [1],
+                    change=lambda sheet: list(map(sheet.parent.create_sheet("2025").append, [["x"], [2]])))
+    with described(file, "sheet: 2025"):
+        assert numbers(file, "x") == [2]
+    with described(file, "sheet: 2026"), pytest.raises(TableError, match="lacks the `sheet`"):
+        numbers(file, "x")
 
 
-def test_each_simulated_site_reads_by_its_own_format(tmp_path, monkeypatch):
-    (tmp_path / "app").mkdir()
-    (tmp_path / "app/app.py").write_text(
-        "import anabranch\n"
-        "def make_model(extra): pass\n"
-        "def total(path): return anabranch.read_table(path, 'x')['x'].sum()\n"
-        "def fit(model, ask, path, _): return total(path)\n"
-        "def load_data(paths, extra): return {'data': (paths['own'], total(str(paths['shared'])))}\n")
-    for name, code in ("north", 1), ("south", 2):
-        (tmp_path / name).mkdir()
-        (tmp_path / name / "site.yaml").write_text(
-            "data: {own: rows.csv, shared: ../rows.csv}\n"
-            f"tables: {{own: &format {{missing: {code}}}, shared: *format}}\n"
-            "privacy: {protection: plain, allow_site_totals: true}\n")
-    for folder in tmp_path, tmp_path / "north", tmp_path / "south":
-        (folder / "rows.csv").write_text("x,y\n1,0\n2,0\n4,0\n")
-    monkeypatch.setattr(simulation, "simulate", lambda _, fit, data, **more: {
-        name: (fit(None, SimpleNamespace(noise_multiplier=0, seed=0), *own), own[1])
-        for name, own in data.items()})
-    found = simulation.simulate_app(tmp_path / "app", [tmp_path / "north", tmp_path / "south"])
-    assert found == {"north": (6, 6), "south": (5, 5)}
-    assert read_table(tmp_path / "north/rows.csv", "x")["x"].sum() == 7
+def test_a_workbook_must_fit_into_max_memory(tmp_path):
+    file = workbook(tmp_path / "a.xlsx", ["x"], [1], change=lambda sheet: sheet.cell(2000, 100, " "))
+    with declared({}, 100 << 20):
+        assert numbers(file, "x") == [1]
+    with declared({}, 8 << 20), pytest.raises(TableError, match="max_memory: save the table as CSV"):
+        numbers(file, "x")
+
+
+@pytest.fixture(params=["dta", "sav", "zsav"])
+def labeled(request, tmp_path):
+    """The last row has each package's own missing codes."""
+    is_stata, file = request.param == "dta", tmp_path / f"ü.{request.param}"
+    frame = pd.DataFrame({"sex": [2, 1, 2, "a" if is_stata else 9], "died": [1, 2, 2, 1],
+                          "pain": [0, 7, 99, 3],
+                          "admitted": [datetime.date(2024, 1, 20), None, *[datetime.date(1955, 3, 1)] * 2]})
+    labels = {"sex": {1: "male", 2: "female"}, "died": {1: "0", 2: "1"}, "pain": {99: "not asked"}}
+    if is_stata:
+        pyreadstat.write_dta(frame, file, variable_value_labels=labels, missing_user_values={"sex": ["a"]},
+                             variable_format={"admitted": "%tdDD/NN/CCYY"})
+    else:
+        pyreadstat.write_sav(frame, file, variable_value_labels=labels, missing_ranges={"sex": [9]},
+                             compress=request.param == "zsav")
+    return file
+
+
+def test_a_labeled_column_fits_its_labels_and_its_codes(labeled):
+    assert values(labeled, "sex", "female", "male") == ["female", "male", "female", None]
+    assert values(labeled, "sex", "1", "2") == ["2", "1", "2", None]
+    assert numbers(labeled, "sex") == [2, 1, 2, None]
+    assert read_table(labeled, text="sex")["sex"].tolist() == ["female", "male", "female", ""]
+    assert numbers(labeled, "pain", where={"sex": {"in": ["female"]}}) == [0, 99]
+    assert values(labeled, "sex", "female", "male", where={"pain": {"min": 5}}) == ["male", "female"]
+    assert days(labeled, "admitted") == ["2024-01-20", None, "1955-03-01", "1955-03-01"]
+
+
+def test_labels_that_are_numbers_replace_the_codes(labeled):
+    assert numbers(labeled, "died") == [0, 1, 1, 0]
+    with described(labeled, "columns: {died: {missing: 1}}"):
+        assert values(labeled, "died", "0", "1") == ["0", None, None, "0"]
+
+
+@pytest.mark.parametrize("mapping", ["{male: M, female: F}", "{1: M, 2: F}"])
+def test_the_site_can_name_a_value_by_its_label(labeled, mapping):
+    with described(labeled, f"missing: [not asked], columns: {{sex: {{values: {mapping}}}}}"):
+        assert values(labeled, "sex", "F", "M") == ["F", "M", "F", None]
+        assert numbers(labeled, "pain") == [0, 7, None, 3]
+
+
+def test_a_cut_off_file_is_refused(labeled):
+    labeled.write_bytes(labeled.read_bytes()[:-30 if labeled.suffix != ".dta" else 900])
+    with pytest.raises(TableError, match="not a readable|fewer rows"):
+        numbers(labeled, "pain")
+
+
+def test_stata_keeps_short_floats_and_months(tmp_path):
+    pd.DataFrame({"x": np.float32([1.3, 1.2]),
+                  "month": pd.to_datetime(["2024-03-01", "1959-12-01"])}).to_stata(
+        file := tmp_path / "a.dta", convert_dates={"month": "tm"}, write_index=False)
+    assert days(file, "month", where={"x": {"min": 1.3}}) == ["2024-03-01"]
+    assert days(file, "month")[1] == "1959-12-01"
+
+
+def test_a_sas_transport_file_has_dates(tmp_path):
+    pyreadstat.write_xport(pd.DataFrame({"day": [23395, None, 0], "age": [61.5, 2, None]}),
+                           file := tmp_path / "a.xpt", variable_format={"day": "E8601DA10."})
+    assert days(file, "day") == ["2024-01-20", None, "1960-01-01"] and numbers(file, "age") == [61.5, 2, None]

@@ -75,7 +75,7 @@ def _lines(predictions: Predictions, classes: Sequence[object], ids: Sequence[st
 
 def _ids(predictions: Predictions, names: Sequence[str]) -> list[list[str]]:
     if not predictions.table:
-        raise AnabranchError("--id needs a CSV or Parquet table with a header, and a prediction for each row"
+        raise AnabranchError("--id needs a table with a header, and a prediction for each row"
                              + "".join(f": {note}" for note in predictions.notes))
     columns = predictions.table.texts(names)
     if predictions.table.table.has_guessed_encoding and not all("".join(each).isascii() for each in columns):
@@ -96,11 +96,13 @@ def _formats(file: pathlib.Path, dataset: str | None) -> Tables:
             stated = dataclasses.asdict(format_of(config.data[dataset]))
             return {os.path.abspath(file): {key: stated[key] for key in stated if key != "is_shared"}}
         coded = [name for name, path in config.data.items() if format_of(path).missing
-                 or any(each.get("missing") for each in format_of(path).columns.values())]
+                 or any(each.get(key) for each in format_of(path).columns.values()
+                        for key in ("missing", "values", "multiply", "add"))]
         if coded and format_of(file) == TableFormat():
             raise AnabranchError(f"{FILE} states no format for {file}, so a missing code would count as a "
-                                 f"number. If the file is like data.{coded[0]}, pass --dataset {coded[0]}. "
-                                 "If it has no such codes, run the command in another folder")
+                                 "number, and no unit would be converted. If the file is like "
+                                 f"data.{coded[0]}, pass --dataset {coded[0]}. If it needs neither, run the "
+                                 "command in another folder")
     return config.tables
 
 

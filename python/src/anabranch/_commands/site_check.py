@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import codecs
+import datetime
 import difflib
 import pathlib
 import sys
@@ -14,19 +15,22 @@ from anabranch._base.printable import printable
 from anabranch._commands.output import print_table
 from anabranch._commands.site_rules_text import rules_of
 from anabranch._questions.evaluations.outcomes import PERMISSION
+from anabranch._site import snapshots
 from anabranch._site.policy.permissions import KINDS, Permission
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.policy.site_rules import conflicts
 from anabranch._tables.cells import exact_number
 from anabranch._tables.columns import open_table
 from anabranch._tables.csv_table import CsvTable
+from anabranch._tables.file_kinds import TABLE_SUFFIXES, suffix_of
+from anabranch._tables.labeled_table import LabeledTable
 from anabranch._tables.profile import ColumnProfile, profile
 from anabranch._tables.table_format import declared
 from anabranch._tables.tables import Table, caseless
 from anabranch._tables.typed_tables import ParquetTable, files_in, is_parquet
+from anabranch._tables.workbook_table import WorkbookTable
 from anabranch.errors import AnabranchError
 
-TABLE_SUFFIXES = ".csv", ".tsv", ".tab", ".psv", ".parquet", ".pq"
 TEXT_SUFFIXES = "", ".txt", ".dat", ".data", ".asc"  # that may or may not be tables
 METRICS = "heldOutAuc", "heldOutAccuracy", "heldOutScore", "heldOutLoss", "heldOutSamples", PERMISSION
 MAX_FILES = 20  # of a folder that is not one table
@@ -48,10 +52,12 @@ def check(config: SiteConfig) -> None:
             report.warn(f"privacy.metrics has {name}, which does not permit {known[similar[0]]}")
     if config.max_memory and sys.platform == "linux":
         _check_budget(report, config.max_memory)
-    with declared(config.tables):
+    with declared(config.tables, config.max_memory):
         for name, path in config.data.items():
             print(f"\ndata.{printable(name)}: {printable(path)}")
             try:
+                if name in config.queries:
+                    _check_snapshot(config, name)
                 _check_dataset(report, path, config.statistics.get(name, []), str(path) in config.tables)
                 _check_analyses(report, path, config.analyses.get(name, {}), bool(config.permissions))
                 _check_prepared(report, path,
@@ -89,6 +95,13 @@ def _check_budget(report: _Report, limit: int) -> None:
                     "Only a training run can determine what its model needs")
 
 
+def _check_snapshot(config: SiteConfig, name: str) -> None:
+    if not config.data[name].exists():
+        snapshots.take(config, name)
+    taken = time.strftime("%Y-%m-%d %H:%M", time.localtime(config.data[name].stat().st_mtime))
+    print(f"a snapshot of the query, taken at {taken}; 'anabranch site refresh' takes a new one")
+
+
 def _check_dataset(report: _Report, path: pathlib.Path, listed: Sequence[str], is_described: bool) -> None:
     if not path.exists():
         report.fail(f"{path} does not exist")
@@ -97,7 +110,7 @@ def _check_dataset(report: _Report, path: pathlib.Path, listed: Sequence[str], i
     elif listed or is_described or _is_table(path):
         _check_table(report, open_table(path, listed), listed)
     else:
-        print("not a table in CSV or Parquet, so only an app can read it")
+        print("not a table, so only an app can read it")
 
 
 def _check_analyses(report: _Report, path: pathlib.Path, permitted: Mapping[str, Sequence[str]],
@@ -158,14 +171,14 @@ def _check_permitted_columns(report: _Report, permission: Permission, config: Si
 
 def _check_folder(report: _Report, folder: pathlib.Path) -> None:
     files = list(files_in(folder))
-    if files and all(is_parquet(file) or _suffix(file) == ".parquet" for file in files):
+    if files and all(is_parquet(file) or suffix_of(file) == ".parquet" for file in files):
         table = open_table(folder, [])
         # Files with different columns may be the separate tables of an app.
         if isinstance(table, ParquetTable) and not table.lacking:
             _check_table(report, table, [])
             return
     print(f"a folder of {_plural(len(files), 'file')}, not a table, so only an app can read it")
-    inner = [file for file in files if _suffix(file) in TABLE_SUFFIXES]
+    inner = [file for file in files if suffix_of(file) in TABLE_SUFFIXES]
     for file in inner[:MAX_FILES]:
         print(f"\n{printable(file)}")
         try:
@@ -176,20 +189,16 @@ def _check_folder(report: _Report, folder: pathlib.Path) -> None:
         report.warn(f"only {MAX_FILES} of the folder's {len(inner):,} tables were checked")
 
 
-def _suffix(file: pathlib.Path) -> str:
-    return pathlib.PurePath(file.name.lower().removesuffix(".gz")).suffix
-
-
 def _is_table(file: pathlib.Path) -> bool:
-    if is_parquet(file) or _suffix(file) in TABLE_SUFFIXES:
+    if is_parquet(file) or suffix_of(file) in TABLE_SUFFIXES:
         return True
-    if _suffix(file) not in TEXT_SUFFIXES:
+    if suffix_of(file) not in TEXT_SUFFIXES:
         return False
     try:
         table = open_table(file, [])
     except AnabranchError:
         return False
-    return isinstance(table, CsvTable) and table.header.fits and "".join(table.titles).isprintable()
+    return not isinstance(table, CsvTable) or table.header.fits and "".join(table.titles).isprintable()
 
 
 def _check_table(report: _Report, table: Table, listed: Sequence[str]) -> None:
@@ -232,6 +241,8 @@ def _check_format(report: _Report, table: Table) -> None:
         if caseless(old) not in own_titles and not table.stated.is_shared:
             report.fail(f"site.yaml renames {old!r}, but the file has no such column. Write the file's name "
                         "for a column first, and the new name second")
+    if table.stated.sheet and not isinstance(table, WorkbookTable) and not table.stated.is_shared:
+        report.warn("site.yaml states a sheet, but the file is no workbook")
     if not isinstance(table, CsvTable):
         return
     if table.has_guessed_encoding:
@@ -246,28 +257,40 @@ def _check_format(report: _Report, table: Table) -> None:
 def _format_of(table: Table) -> str:
     if isinstance(table, ParquetTable):
         return "Parquet" + (f" in {len(table.parts):,} parts" if table.parts[1:] else "")
+    if isinstance(table, WorkbookTable):
+        return f"Excel, the sheet {table.sheet!r} with its header in row {table.header_row}"
+    if isinstance(table, LabeledTable):
+        return table.kind
     assert isinstance(table, CsvTable)
     return (f"CSV separated by {SEPARATORS.get(table.separator, repr(table.separator))}, "
-            f"{table.encoding.removesuffix('-sig')}{', gzip' if table.is_compressed else ''}"
+            f"{table.encoding.removesuffix('-sig')}{f', {table.compression}' if table.compression else ''}"
             + (f", header ends on line {table.header.end}" if table.header.end > 1 else ""))
 
 
 def _kind_of(column: ColumnProfile) -> str:
     if not column.numbers + column.words:
         return "empty"
+    if column.dates:
+        return "dates"
     if not column.fault:
-        return "whole numbers" if column.is_whole else "numbers"
+        return ("whole numbers" if column.is_whole else "numbers") + (column.unit and f" in {column.unit}")
     if column.is_mostly_numeric and not (column.words and column.is_coded):
         return "unclear"
     return "text" if column.counts is None else "categories"
 
 
 def _values_of(column: ColumnProfile) -> str:
+    def labeled(value: str) -> str:
+        label = column.labels.get(value.removesuffix(".0"))
+        text = f"{value} ({label})" if label else value
+        return text if len(text) <= 30 else text[:27] + "..."
+
+    if column.numbers and column.dates:
+        return " to ".join(str(datetime.date.fromordinal(int(each))) for each in (column.low, column.high))
     if column.numbers and not column.fault and (not column.is_coded or len(column.counts or ()) > MAX_CODES):
-        return " to ".join(dict.fromkeys(map(_number, (column.low, column.high))))
+        return " to ".join(dict.fromkeys(labeled(_number(each)) for each in (column.low, column.high)))
     counts = sorted((column.counts or {}).items(), key=lambda each: (exact_number(each[0]) or 0, each[0]))
-    return ", ".join(f"{value if len(value) <= 30 else value[:27] + '...'}: {count}"
-                     for value, count in counts)
+    return ", ".join(f"{labeled(value)}: {count}" for value, count in counts)
 
 
 def _number(value: float) -> str:

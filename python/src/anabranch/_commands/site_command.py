@@ -9,11 +9,12 @@ import re
 from collections.abc import Sequence
 
 from anabranch._base import shell_words, stop_signals
+from anabranch._base.printable import printable
 from anabranch._commands import site_runs
 from anabranch._commands.site_check import check
 from anabranch._commands.site_export import export
 from anabranch._commands.site_status import print_status
-from anabranch._site import decisions, review
+from anabranch._site import decisions, review, snapshots
 from anabranch._site.policy.site_config import FILE, SiteConfig
 from anabranch._site.service import serve
 from anabranch._site.site_folder import SiteFolder
@@ -23,6 +24,7 @@ USAGE = """
   %(prog)s INVITE               take part in the server's runs until Ctrl-C
   %(prog)s status               show the connection, approvals, runs, questions, epsilon and disk use
   %(prog)s check                check site.yaml, and show how its data is read
+  %(prog)s refresh              run the SQL queries again, and replace their snapshots
   %(prog)s review [SHA256]      show what awaits a decision, or all code of one app
   %(prog)s approve SHA256       let this code run, with any settings
   %(prog)s approve RUN-DIGEST   take part in the one run that review has shown
@@ -33,7 +35,7 @@ USAGE = """
   %(prog)s prune [RUN]          delete the models and logs of one run, or of all old runs"""
 WITH_VALUE = "approve", "reject", "confirm", "decline", "export"
 OPTIONAL_VALUE = "review", "prune"
-ACTIONS = "status", "check", *WITH_VALUE, *OPTIONAL_VALUE
+ACTIONS = "status", "check", "refresh", *WITH_VALUE, *OPTIONAL_VALUE
 OWN_OPTIONS = {"format": "status", "reason": "decline", "undo": "decline", "older_than": "prune",
                "dry_run": "prune", "output": "export"}
 
@@ -97,6 +99,8 @@ def site(program: str, arguments: Sequence[str]) -> None:
     option = "" if given.config == FILE else f" --config {shell_words.quote(given.config)}"
     if given.action == "status":
         print_status(config, folder, given.format or "table", f"{program} site{option}")
+    elif given.action == "refresh":
+        _refresh(config)
     elif given.action == "review":
         print(_review(config, folder, given.value, f"{program} site{option}"))
     elif given.action == "decline":
@@ -117,6 +121,13 @@ def site(program: str, arguments: Sequence[str]) -> None:
         decisions.decide(folder, given.value, given.action == "approve")
         print(f"{'approved' if given.action == 'approve' else 'rejected'} {given.value}"
               + ("" if folder.archive(given.value) else ", which this site has not received yet"))
+
+
+def _refresh(config: SiteConfig) -> None:
+    if not config.queries:
+        raise AnabranchError(f"{config.file} has no query under data. A file needs no refresh")
+    for name in {config.data[name]: name for name in config.queries}.values():
+        print(f"data.{printable(name)} has {snapshots.refresh(config, name):,} rows")
 
 
 def _review(config: SiteConfig, folder: SiteFolder, code: str | None, command: str) -> str:

@@ -14,12 +14,11 @@ from anabranch._base.vectors import Array
 from anabranch._tables.cells import exact_number
 from anabranch._tables.columns import open_table
 from anabranch._tables.csv_table import CsvTable
+from anabranch._tables.file_kinds import TABLE_SUFFIXES, suffix_of
 from anabranch._tables.frames import scoring
 from anabranch._tables.scored_table import Predictions, ScoredTable, summary_of
 from anabranch._tables.tables import TableError
 from anabranch.errors import AnabranchError
-
-TABLE_SUFFIXES = ".csv", ".tsv", ".tab", ".psv", ".parquet", ".pq"
 
 
 def matched(predict: Callable[[], Any], file: pathlib.Path) -> Predictions:
@@ -64,7 +63,7 @@ def _table_in(file: pathlib.Path) -> ScoredTable | None:
     if file.is_dir():
         with contextlib.suppress(TableError):
             return ScoredTable(open_table(file, []))
-    elif pathlib.PurePath(file.name.lower().removesuffix(".gz")).suffix in TABLE_SUFFIXES:
+    elif suffix_of(file) in TABLE_SUFFIXES:
         return ScoredTable(open_table(file, []))
     return None
 

@@ -17,6 +17,7 @@ from anabranch._protocol.privacy._schemes import BETWEEN_SITES, KEY
 from anabranch._protocol.privacy.floor import PrivacyFloor
 from anabranch._simulation.server.jvm_process import InvalidSettingsError
 from anabranch._simulation.training.simulated_sites import _TestsBySite
+from anabranch._site import snapshots
 from anabranch._site.policy.permissions import TRAINING
 from anabranch._site.policy.site_config import FILE, SiteConfig
 from anabranch._site.policy.site_rules import Use, consent_of
@@ -104,6 +105,7 @@ def _configs(folder: AppFolder, sites: Sequence[str | os.PathLike[str]]) -> dict
     configs = {}
     for path in paths:
         config = SiteConfig.read(path if path.is_file() else path / FILE)
+        snapshots.take_missing(config)
         config.require_data()
         name = config.file.parent.resolve().name
         if name in configs:

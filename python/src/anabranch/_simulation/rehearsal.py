@@ -17,6 +17,7 @@ from anabranch._base.shareable import RefusalError
 from anabranch._questions.disclosure.answered_rows import FILE, AnsweredRows
 from anabranch._questions.disclosure.limits import FEWEST_SITES, NO_LIMITS, Limits
 from anabranch._questions.totals.exchange import MAX_SITES
+from anabranch._site import snapshots
 from anabranch._site.policy import site_rules
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._tables.table_format import declared
@@ -50,7 +51,8 @@ class RehearsedSite(NamedTuple):
 
     def formats(self) -> contextlib.AbstractContextManager[None]:
         """They apply to the whole process, so only one site may read at a time."""
-        return declared(self.config.tables) if self.config else contextlib.nullcontext()
+        return (declared(self.config.tables, self.config.max_memory) if self.config
+                else contextlib.nullcontext())
 
 
 def _is_config(given: Any) -> bool:
@@ -77,6 +79,7 @@ def sites_of(tables: Mapping[str, Any] | Iterable[Any], task: str, question: Doc
         if refusal := site_rules.objection(config, task, question, researcher, protection,
                                            has_app=has_app):
             raise refusal
+        snapshots.take_missing(config)
         return config
 
     def limits_of(name: str, config: SiteConfig | None) -> Limits:

@@ -20,7 +20,7 @@ _UNDER_PRIVACY = {"protection", "min_cell", "min_pooled_cell", "trees", "shares_
 def _changed_keys(old: SiteConfig, new: SiteConfig) -> list[str]:
     """Names them as the file does, which some fields of the settings do not."""
     names = ["privacy" if each.name in _UNDER_PRIVACY else each.name for each in dataclasses.fields(new)
-             if each.name not in ("opt_ins", "prepared")
+             if each.name not in ("opt_ins", "prepared", "queries")
              and getattr(new, each.name) != getattr(old, each.name)]
     names += sorted(set(old.opt_ins) ^ set(new.opt_ins))
     names += [section for section, columns in new.prepared.items() if columns != old.prepared[section]]
@@ -71,6 +71,9 @@ class ConfigWatch:
             new = SiteConfig.read(old.file)
             if new.state.resolve() != old.state.resolve():  # `site reject` would write to the new folder
                 raise AnabranchError(f"{old.file}: state has changed, so restart the site or change it back")
+            for name in new.queries:
+                if not new.data[name].exists():  # a long query would interrupt the site's heartbeats
+                    raise AnabranchError(f"data.{name} has no snapshot: run 'anabranch site refresh'")
         except (AnabranchError, OSError) as problem:
             self.is_changing = False
             self._note(str(problem))

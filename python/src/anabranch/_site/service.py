@@ -20,7 +20,7 @@ from anabranch._base.version import installed_version
 from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.wire.features import PROTOCOL
 from anabranch._protocol.wire.signature import Signer
-from anabranch._site import downloads, watchdog
+from anabranch._site import downloads, snapshots, watchdog
 from anabranch._site.config_watch import ConfigWatch
 from anabranch._site.copies import OwnProcess, place_of
 from anabranch._site.gate import FINISHED, RUNNING
@@ -45,6 +45,7 @@ def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) ->
     if not invitation.key:
         raise AnabranchError(f"{invite} has no signing key: pass this site's enrolled key with --key, or ask "
                              "the operator for a site's invitation from a server with 'auth: signed'")
+    snapshots.take_missing(config)
     if not config.launch:
         config.require_data()
     folder = SiteFolder(config.state)

@@ -13,17 +13,21 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._tables.category_column import CategoryColumn
-from anabranch._tables.cells import ABSENT, MissingCodes
+from anabranch._tables.cells import ABSENT
+from anabranch._tables.conversions import Conversion, as_labels, labels_among
 from anabranch._tables.csv_table import CsvTable
 from anabranch._tables.dates import DateColumn
 from anabranch._tables.decimal_marks import DecimalMarks
+from anabranch._tables.file_kinds import CSV, EXCEL, PARQUET, kind_of
+from anabranch._tables.labeled_table import LabeledTable
 from anabranch._tables.narrow_floats import is_narrow
-from anabranch._tables.numeric_column import NumericColumn
+from anabranch._tables.numeric_column import NumericColumn, Reject
 from anabranch._tables.scored_table import UNLISTED, ScoredTable
 from anabranch._tables.table_format import format_of
-from anabranch._tables.tables import Cells, Stored, Table, TableError, reading
+from anabranch._tables.tables import Cells, Stored, Table, reading
 from anabranch._tables.time_zones import require_clear_dates
 from anabranch._tables.typed_tables import FrameTable, ParquetTable
+from anabranch._tables.workbook_table import WorkbookTable
 
 # Takes a column's cells in a chunk, and the index of their first row.
 Reader = Callable[[Cells, int], Array]
@@ -69,13 +73,12 @@ def open_table(source: Any, names: Sequence[str]) -> Table:
     path = pathlib.Path(source)
     with reading(path):
         stated = format_of(path)
-        if path.is_dir():
+        kind = PARQUET if path.is_dir() else kind_of(path)
+        if kind == CSV:
+            return CsvTable(path, stated, names)
+        if kind == PARQUET:
             return ParquetTable(path, stated)
-        with path.open("rb") as stream:
-            magic = stream.read(4)
-        if magic in (b"PK\3\4", b"\xd0\xcf\x11\xe0"):
-            raise TableError("the data is a workbook or an archive: save it as CSV or Parquet", str(path))
-        return ParquetTable(path, stated) if magic == b"PAR1" else CsvTable(path, stated, names)
+        return WorkbookTable(path, stated) if kind == EXCEL else LabeledTable(path, stated, kind)
 
 
 class Scan:
@@ -93,14 +96,21 @@ class Scan:
     def reader(self, name: str, categories: Sequence[str] | None) -> Reader:
         place = self._places[name]
         if categories is None:
-            reject = functools.partial(self._scored.reject, name) if self._scored else None
-            self._numeric.append(NumericColumn(self.table, name, place, self._marks.of(place), reject))
+            self._numeric.append(NumericColumn(self.table, name, place, self._marks.of(place),
+                                               self._reject(name)))
             return self._numeric[-1].read
-        return CategoryColumn(self.table, name, place, self._marks.of(place), categories).read
+        column = CategoryColumn(self.table, name, place, self._marks.of(place), categories)
+        return lambda cells, first_row: column.read(self.as_listed(name, cells, categories), first_row)
+
+    def as_listed(self, name: str, cells: Cells, categories: Sequence[str]) -> Cells:
+        """Gives the value labels in place of the codes, if the categories are labels."""
+        return as_labels(cells, labels_among(categories, self.table.labels_of(self._places[name])))
+
+    def _reject(self, name: str) -> Reject | None:
+        return functools.partial(self._scored.reject, name) if self._scored else None
 
     def date_reader(self, name: str) -> Reader:
-        reject = functools.partial(self._scored.reject, name) if self._scored else None
-        self._dates.append(DateColumn(self.table, name, reject))
+        self._dates.append(DateColumn(self.table, name, self._reject(name)))
         return self._dates[-1].read
 
     def rejects(self, name: str, is_unlisted: Array, cells: Cells, first_row: int) -> bool:
@@ -113,13 +123,14 @@ class Scan:
     def read(self, readers: Sequence[Reader]) -> Iterator[list[Array]]:
         """readers: one for each name"""
         places, rows = list(self._places.values()), 0
-        codes = [MissingCodes(self.table.codes_of(place), self.table.decimal_of(place)) for place in places]
+        conversions = [Conversion(self.table, place, self._marks.of(place), self._reject(name))
+                       for name, place in self._places.items()]
         for chunk in self.table.chunks(places):
-            yield [read(own.blanked(cells), rows)
-                   for read, own, cells in zip(readers, codes, chunk, strict=True)]
+            yield [read(convert(cells, rows), rows)
+                   for read, convert, cells in zip(readers, conversions, chunk, strict=True)]
             rows += len(chunk[0])
         for name, place in self._places.items():
             self._marks.require_one_meaning(name, place)
-        for column in self._numeric:
+        for column in [*self._numeric, *(each.numbers for each in conversions if each.numbers)]:
             column.require_no_total()
         require_clear_dates([each.times for each in self._dates])

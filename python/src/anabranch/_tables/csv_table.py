@@ -6,19 +6,19 @@ from __future__ import annotations
 import codecs
 import contextlib
 import csv
-import gzip
+import io
 import itertools
 import operator
 import pathlib
 import re
-import zlib
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any, Literal, NamedTuple
 
 from anabranch._tables.csv_block import Block
 from anabranch._tables.csv_header import find_header
+from anabranch._tables.file_kinds import compression_of, unpacked
 from anabranch._tables.table_format import TableFormat
-from anabranch._tables.tables import Cells, Table, TableError, caseless, chunk_rows, reading
+from anabranch._tables.tables import Cells, Table, TableError, caseless, chunk_rows, is_damage, reading
 
 BATCH_ROWS = 64  # that are checked together
 CHUNK_BYTES = 1 << 22
@@ -43,10 +43,7 @@ class CsvTable(Table):
     def __init__(self, path: pathlib.Path, stated: TableFormat, names: Sequence[str]) -> None:
         # The limit is global, and lowering it afterwards could fail a reader in another thread.
         csv.field_size_limit(max(csv.field_size_limit(), MAX_FIELD))
-        with path.open("rb") as stream:
-            self.is_compressed = stream.read(2) == b"\x1f\x8b"
-        self._path, self._names = path, names
-        self._open: Any = gzip.open if self.is_compressed else open
+        self._path, self._names, self.compression = path, names, compression_of(path)
         self.encoding = self._find_encoding(stated.encoding)
         self.has_guessed_encoding = self.encoding == WESTERN and not stated.encoding
         with self._text() as text:
@@ -73,8 +70,10 @@ class CsvTable(Table):
                 lines += batch
                 if len(lines) >= size or text.buffer.tell() > done.limit:
                     break
-        except (OSError, EOFError, ValueError, zlib.error):  # an earlier row may have another error
-            return None
+        except Exception as problem:
+            if is_damage(problem):  # an earlier row may have another error
+                return None
+            raise
         if not lines:
             return False
         block = Block.of(lines, self.separator) if text.buffer.tell() < done.limit + CHUNK_BYTES else None
@@ -127,7 +126,7 @@ class CsvTable(Table):
         return self._narrowest_encoding() == "utf-8"
 
     def _find_encoding(self, stated: str | None) -> str:
-        with self._open(self._path, "rb") as stream:
+        with unpacked(self._path) as stream:
             start = stream.read(4)
         marked = next((name for mark, name in BYTE_ORDER_MARKS.items() if start.startswith(mark)), None)
         if known := marked or stated:
@@ -140,7 +139,7 @@ class CsvTable(Table):
     def _narrowest_encoding(self) -> str | None:
         """Returns ascii, utf-8, or None if the file is in neither."""
         decoder, is_ascii = codecs.getincrementaldecoder("utf-8")(), True
-        with self._open(self._path, "rb") as stream:
+        with unpacked(self._path) as stream:
             try:
                 while block := stream.read(1 << 20):
                     is_ascii &= decoder.decode(block).isascii()
@@ -148,8 +147,10 @@ class CsvTable(Table):
                 return None
         return "ascii" if is_ascii else "utf-8"
 
-    def _text(self) -> Any:
-        return self._open(self._path, "rt", encoding=self.encoding, newline="")
+    @contextlib.contextmanager
+    def _text(self) -> Iterator[Any]:
+        with unpacked(self._path) as stream, io.TextIOWrapper(stream, self.encoding, newline="") as text:
+            yield text
 
     @contextlib.contextmanager
     def _records(self, skipped_lines: int = 0) -> Iterator[tuple[Any, Any]]:

@@ -12,12 +12,12 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._tables.cells import is_missing
+from anabranch._tables.date_styles import DAY_FIRST, MONTH_FIRST, DateStyle
 from anabranch._tables.decimal_marks import Sample
 from anabranch._tables.numeric_column import Reject
 from anabranch._tables.tables import Cells, Table, TableError
 from anabranch._tables.time_zones import UTC, ColumnTimes, zone_named
 
-ORDERS = DAY_FIRST, MONTH_FIRST = "day-first", "month-first"
 MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
 YEARS = range(1850, 2300)  # beyond these, a date is a code such as 9999-12-31
 _TIME = (r"(?:[T :]\s?(?P<hour>\d\d?):(?P<minute>\d\d)(?::(?P<second>\d\d(?:[.,]\d+)?))?\s?(?P<half>[AP]M)?"
@@ -41,7 +41,8 @@ def date_of(text: str, order: str | None = None) -> datetime.date:
                              f"`dates: {MONTH_FIRST}` for the table in site.yaml")
         day, month = (month, day) if order == MONTH_FIRST else (day, month)
     else:
-        raise ValueError("is not a date: save it as in 2024-12-31, with all four digits of the year")
+        raise ValueError("is not a date: save it as in 2024-12-31, or state the pattern or origin of the "
+                         "column's `dates` in site.yaml")
     try:
         if int(year) not in YEARS:
             raise ValueError(year)
@@ -74,7 +75,8 @@ class DateColumn:
     def __init__(self, table: Table, name: str, reject: Reject | None = None) -> None:
         self._table, self._name, self._reject = table, name, reject
         place, = table.places([name])
-        own = table.own_time_zone(place)
+        own = table.rules_of(place).get("time_zone")
+        self._style = DateStyle.of(table.rules_of(place).get("dates") or table.stated.dates)
         stated = own or table.stated.time_zone
         self.times = ColumnTimes(name, zone_named(stated) if stated else None, bool(own))
         self._is_utc = table.is_in_utc(place)
@@ -96,7 +98,9 @@ class DateColumn:
         return np.array([days.get(text, math.nan) for text in texts], float)
 
     def _day(self, text: str, count: int) -> int:
-        date = date_of(text, self._table.stated.dates)
+        date: datetime.date | None = self._style.read(text.strip())
+        if date is None or date.year not in YEARS:  # a table can also have typed dates
+            date = date_of(text, self._style.order)
         if isinstance(date, datetime.datetime):
             date = self.times.date_of(date.replace(tzinfo=UTC) if self._is_utc else date, count)
         return date.toordinal()

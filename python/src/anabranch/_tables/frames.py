@@ -20,6 +20,7 @@ from anabranch._tables.category_column import code_of
 from anabranch._tables.cells import exact_number, is_missing
 from anabranch._tables.column_spec import MAX_BINS, Categories, category_names
 from anabranch._tables.columns import Reader, Scan, open_table
+from anabranch._tables.conversions import as_labels
 from anabranch._tables.decimal_marks import Sample
 from anabranch._tables.scored_table import ScoredTable
 from anabranch._tables.tables import Cells, Stored, Table, TableError, normalized
@@ -51,7 +52,7 @@ def scoring(path: str | os.PathLike[str]) -> Iterator[Reading]:
 
 def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), categories: Categories = None,
                text: Iterable[str] = (), *, categorical_features: Categories = None) -> Any:
-    """Reads columns of a CSV or Parquet table, whichever separator, decimal mark and encoding a site uses.
+    """Reads columns of a table, whichever file format, decimal mark and encoding a site uses.
 
     The rules are those of a statistics run, with what the site states in its site.yaml; see docs/tables.md.
     In an app's `predict`, a bad cell of the new rows is no error, but its row gets no prediction.
@@ -86,7 +87,8 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
         columns = _columns(scan, names, [
             *(scan.reader(name, None) for name in numeric),
             *(_label_reader(scan, name, listed) for name, listed in category_names(labels).items()),
-            *(functools.partial(_text, name) for name in text),
+            *(functools.partial(_text, name, scan.table.labels_of(*scan.table.places([name])))
+              for name in text),
             *(scan.reader(name, listed) for name, listed in category_names(features).items())])
     except TableError as problem:
         if str(path) in problem.private:
@@ -167,7 +169,8 @@ def _label_reader(scan: Scan, name: str, categories: Sequence[str]) -> Reader:
     return read
 
 
-def _text(name: str, cells: Cells, first_row: int) -> Array:
+def _text(name: str, labels: Mapping[str, str], cells: Cells, first_row: int) -> Array:
+    cells = as_labels(cells, labels)
     if not isinstance(cells, Stored):
         return np.array(cells, object)
     if cells.values.dtype.kind == "f" and not cells.missing.all():

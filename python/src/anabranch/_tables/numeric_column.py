@@ -107,7 +107,8 @@ class NumericColumn:
                              (0, cells[0]))
             raise self._error("is not numeric: correct the value, or state " + (
                 "the decimal mark in site.yaml to read thousands separators" if _is_grouped(cell)
-                else "it as a missing code in site.yaml"), first_row + row, cell)
+                else "it as a missing code in site.yaml, or give it a number under the column's `values`"),
+                first_row + row, cell)
         if is_written and not self._mark:
             self._marks.observe(cells, text, first_row)
         return values

@@ -100,7 +100,8 @@ def category_reader(scan: Scan, name: str, categories: Sequence[str], remedy: st
         if unlisted.any() and not scan.rejects(name, unlisted, cells, first_row):
             row = int(np.argmax(unlisted))
             raise TableError(f"the column {name!r} has a value that is not among its categories: {remedy}, "
-                             "or state it as a missing code in site.yaml",
+                             "or state it as a missing code in site.yaml, or map it with the column's "
+                             "`values` there",
                              Sample(first_row + row, cells[row]).describe(scan.table))
         return np.where(unlisted | (indices == ABSENT), np.nan, indices)
 
@@ -118,7 +119,7 @@ def _listed(scan: Scan, name: str, values: Sequence[str], is_lenient: bool) -> C
     read_indices, similar = scan.reader(name, values), {caseless(each): each for each in values}
 
     def read(cells: Cells, first_row: int) -> Array:
-        indices = read_indices(cells, first_row)
+        indices, cells = read_indices(cells, first_row), scan.as_listed(name, cells, values)
         others = [] if isinstance(cells, Stored) else np.flatnonzero(indices == len(values)).tolist()
         for cell, row in {cells[row]: row for row in reversed(others)}.items():
             if caseless(cell) in similar and is_lenient:
@@ -180,6 +181,10 @@ class PreparedTable(Table):
     def decimal_of(self, place: int) -> str | None:
         own = self._places.get(self._names[place])
         return None if own is None else self._base.decimal_of(own)
+
+    def labels_of(self, place: int) -> Mapping[str, str]:
+        own = self._places.get(self._names[place])
+        return {} if own is None else self._base.labels_of(own)
 
     def filled_rows(self) -> list[bool]:
         return self._base.filled_rows()

@@ -10,7 +10,9 @@ import re
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._tables.cells import MissingCodes, is_missing, ungrouped
+from anabranch._tables.cells import is_missing, ungrouped
+from anabranch._tables.conversions import Conversion
+from anabranch._tables.dates import DateColumn
 from anabranch._tables.decimal_marks import DecimalMarks
 from anabranch._tables.numeric_column import NumericColumn
 from anabranch._tables.tables import Cells, Stored, Table, TableError, normalized
@@ -24,6 +26,8 @@ class ColumnProfile:
     """fault: why the column cannot be read as numbers
 
     counts: of each value, or None if there are many different ones
+    labels: the value labels, by their codes
+    dates: reads the column if the site has described its dates. Then `low` and `high` are days
     """
 
     def __init__(self, table: Table, place: int, marks: DecimalMarks) -> None:
@@ -33,12 +37,17 @@ class ColumnProfile:
         self.counts: collections.Counter[str] | None = collections.Counter()
         self.fault: TableError | None = None
         self.reader = NumericColumn(table, self.title, place, marks.of(place))
-        self._codes = MissingCodes(table.codes_of(place), table.decimal_of(place))
+        self.labels, self.unit = table.labels_of(place), table.rules_of(place).get("unit", "")
+        self.dates = DateColumn(table, self.title) if "dates" in table.rules_of(place) else None
+        self._convert = Conversion(table, place, marks.of(place))
         self._has_only_diagnoses = True
         self._ordinary: list[float] = []  # the extremes without the usual codes
 
     def add(self, cells: Cells, first_row: int) -> None:
-        cells = self._codes.blanked(cells)
+        cells = self._convert(cells, first_row)
+        if self.dates:
+            days = self.dates.read(cells, first_row)
+            cells = Stored.of_floats(days)
         if not self.fault:
             try:
                 self._add_numbers(cells, self.reader.read(cells, first_row))

@@ -18,16 +18,18 @@ MAX_INHERITED = 30_000  # characters; Windows allows little more
 # The fields of a TableFormat, by the absolute path of a dataset.
 Tables = Mapping[str, Mapping[str, Any]]
 _declared: Tables = json.loads(os.environ.get(VARIABLE) or "{}")
+_max_memory: int | None = None
 
 
 @dataclasses.dataclass(frozen=True)
 class TableFormat:
     """rename: the new name of a column, by its name in the file
 
-    columns: `missing`, `decimal` and `time_zone` of single columns
-    dates: whether the day or the month comes first in a date that ends with its year
+    columns: the keys of single columns, such as `missing`, `values` and `multiply`
+    dates: what `DateStyle.of` takes
     time_zone: the one in which a timestamp with an offset gets its date
     is_shared: whether the format is that of a folder, whose files may have different columns
+    sheet: of a workbook
     """
 
     encoding: str | None = None
@@ -38,12 +40,13 @@ class TableFormat:
     is_shared: bool = False
     dates: str | None = None
     time_zone: str | None = None
+    sheet: str | None = None
 
 
-def declare(tables: Tables) -> None:
+def declare(tables: Tables, max_memory: int | None = None) -> None:
     """Makes `SiteConfig.tables` apply in this process, in place of any earlier formats."""
-    global _declared
-    _declared = tables
+    global _declared, _max_memory
+    _declared, _max_memory = tables, max_memory
     if tables and len(text := json.dumps(tables)) <= MAX_INHERITED:
         os.environ[VARIABLE] = text
     else:
@@ -51,13 +54,17 @@ def declare(tables: Tables) -> None:
 
 
 @contextlib.contextmanager
-def declared(tables: Tables) -> Iterator[None]:
-    before = _declared
-    declare(tables)
+def declared(tables: Tables, max_memory: int | None = None) -> Iterator[None]:
+    before = _declared, _max_memory
+    declare(tables, max_memory)
     try:
         yield
     finally:
-        declare(before)
+        declare(*before)
+
+
+def memory_limit() -> int | None:
+    return _max_memory
 
 
 def format_of(path: pathlib.Path) -> TableFormat:

@@ -11,15 +11,19 @@ import dataclasses
 import pathlib
 import re
 import unicodedata
+import zipfile
 import zlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
+
+import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._tables.table_format import TableFormat
 from anabranch.errors import AnabranchError
 
 CHUNK_CELLS = 100_000
+_PLAIN_NUMBER = re.compile(r"-?(0|[1-9]\d*)(\.\d+)?")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -28,6 +32,14 @@ class Stored:
 
     values: Array
     missing: Array
+
+    @staticmethod
+    def of_floats(values: Array) -> Stored:
+        """For formats that store integers as floats too. NaN is missing."""
+        missing = np.isnan(values)
+        known = np.where(missing, 0, values)
+        is_whole = values.itemsize == 8 and (np.abs(known) < 2**53).all() and not (known % 1).any()
+        return Stored(known.astype(np.int64) if is_whole else values, missing)
 
     def __len__(self) -> int:
         return len(self.values)
@@ -59,6 +71,10 @@ def normalized(text: object) -> str:
 def caseless(title: object) -> str:
     """Also ignores where a spreadsheet has broken the line."""
     return " ".join(normalized(title).casefold().split())
+
+
+def number_text(value: float) -> str:
+    return str(value).removesuffix(".0")
 
 
 def chunk_rows(columns: int) -> int:
@@ -131,13 +147,27 @@ class Table(abc.ABC):
             places.append(among.index(key))
         return places
 
+    def rules_of(self, place: int) -> Mapping[str, Any]:
+        """What the site has stated for this very column."""
+        return self._own_rules.get(place, {})
+
+    def file_labels(self, place: int) -> Mapping[str, str]:
+        """The value labels in the file, by their codes."""
+        return {}
+
+    def has_numeric_labels(self, place: int) -> bool:
+        """Then the labels are the values. R saves the levels 0 and 1 of a factor with the codes 1 and 2."""
+        labels = self.file_labels(place)
+        return bool(labels) and all(map(_PLAIN_NUMBER.fullmatch, labels.values()))
+
+    def labels_of(self, place: int) -> Mapping[str, str]:
+        """The value labels that still apply after the site's conversions."""
+        is_converted = self.rules_of(place).keys() & {"values", "multiply", "add"}
+        return {} if is_converted or self.has_numeric_labels(place) else self.file_labels(place)
+
     def decimal_of(self, place: int) -> str | None:
         """The decimal mark that the site has stated."""
-        return self._own_rules.get(place, {}).get("decimal") or self.stated.decimal
-
-    def own_time_zone(self, place: int) -> str | None:
-        """The zone that the site has stated for this column, in place of the table's."""
-        return self._own_rules.get(place, {}).get("time_zone")
+        return self.rules_of(place).get("decimal") or self.stated.decimal
 
     def is_in_utc(self, place: int) -> bool:
         """Whether the file's format says that a column's timestamps are in UTC, although they lack a zone."""
@@ -145,12 +175,18 @@ class Table(abc.ABC):
 
     def codes_of(self, place: int) -> list[str]:
         """The missing codes that the site has stated. A column's empty list exempts it from the table's."""
-        own = self._own_rules.get(place, {}).get("missing")
+        own = self.rules_of(place).get("missing")
         return [] if own == [] else [*self.stated.missing, *(own or ())]
 
     def _listing(self) -> str:
         guess = "; if that is garbled, state the encoding in site.yaml" if self.has_guessed_encoding else ""
         return f"the table has {', '.join(self.titles)[:1000] or 'no columns'}{guess}"
+
+
+def is_damage(problem: Exception) -> bool:
+    """Two errors are known by their names, because Python can be built without their modules."""
+    return (isinstance(problem, (OSError, EOFError, ValueError, NotImplementedError, zlib.error,
+                                 zipfile.BadZipFile)) or type(problem).__name__ in ("LZMAError", "ZstdError"))
 
 
 @contextlib.contextmanager
@@ -164,8 +200,10 @@ def reading(path: pathlib.Path) -> Iterator[None]:
         raise TableError("the data is not a readable CSV file: look for a quote that is not closed",
                          f"{path}: {problem}") from None
     except UnicodeError as problem:
-        raise TableError("the data is not a readable CSV or Parquet file: if it is text, state its right "
-                         "encoding in site.yaml", f"{path}: {problem}") from None
-    except (OSError, EOFError, ValueError, NotImplementedError, zlib.error) as problem:
-        raise TableError("the data is not a readable CSV or Parquet file: if it is damaged or cut off, "
-                         "replace it", f"{path}: {problem}") from None
+        raise TableError("the data is not a readable table: if it is text, state its right encoding in "
+                         "site.yaml", f"{path}: {problem}") from None
+    except Exception as problem:
+        if not is_damage(problem):
+            raise
+        raise TableError("the data is not a readable table: if it is damaged or cut off, replace it",
+                         f"{path}: {problem}") from None

@@ -231,8 +231,8 @@ def measure_inputs(source: Any, preparation: Preparation, names: Collection[str]
 def explanation(names: Sequence[str]) -> str:
     return (f"{quoted(names)} {'seem' if names[1:] else 'seems'} to have another unit at some sites, because "
             "their values are much larger or smaller than the others'. Ask the sites for their units, and to "
-            "convert their tables. If the sites really differ that much, state it with differs_by_site: "
-            f"[{', '.join(names[:MAX_NAMES])}]")
+            "convert their tables with `multiply` and `add` in site.yaml. If the sites really differ that "
+            f"much, state it with differs_by_site: [{', '.join(names[:MAX_NAMES])}]")
 
 
 def quoted(names: Sequence[str]) -> str:

@@ -18,7 +18,9 @@ from anabranch._protocol.privacy._schemes import SCHEMES
 from anabranch._protocol.privacy.floor import NOISES
 from anabranch._questions.analyses.definition import DEFAULT_BINS, DEFAULT_DEPTH, PERMISSIONS
 from anabranch._site.policy.permissions import SECTION, Permission, read_permissions
+from anabranch._site.policy.query_keys import snapshot_of, take_queries
 from anabranch._site.policy.table_keys import read_tables
+from anabranch._tables.sql_snapshot import Query
 from anabranch._training.model.spans import bytes_of
 from anabranch.errors import AnabranchError
 
@@ -45,6 +47,7 @@ class SiteConfig:
     opt_ins: which of "analyses" and "statistics" the file has, even if they are empty
     scheme: the only `protection.scheme` that it accepts; None for both
     prepared: the columns that it permits in "derive" and in "where", by dataset
+    queries: by dataset. Its path under `data` is that of the query's snapshot
     """
 
     file: pathlib.Path
@@ -71,6 +74,7 @@ class SiteConfig:
     scheme: str | None
     prepared: dict[str, dict[str, list[str]]]
     allows_site_totals: bool
+    queries: dict[str, Query]
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -83,9 +87,11 @@ class SiteConfig:
         launch = keys.many("launch", shell_words.split)
         metrics, noise = keys.many("privacy.metrics", _names), keys.word("privacy.noise", NOISES)
         researchers = [name.strip() for name in keys.many("researchers", re.compile(r"[^\s,]+").findall)]
+        state, queries = keys.path("state", "site-state"), keys.take_queries()
         data = {key.removeprefix("data."): keys.path(key, "") for key in keys.starting_with("data.")}
+        data |= {name: snapshot_of(query, state) for name, query in queries.items()}
         config = SiteConfig(
-            file, keys.path("state", "site-state"), data, max_memory,
+            file, state, data, max_memory,
             # Two runs would each take the whole budget, or the same GPUs and port.
             keys.one("max_runs", _count, "a whole number from 1", 1 if max_memory or launch else 2),
             launch, [key.lower() for key in keys.many("reviewers", re.compile(r"[^\s,]+").findall)],
@@ -112,7 +118,7 @@ class SiteConfig:
             keys.word("privacy.scheme", SCHEMES),
             {section: {key.removeprefix(f"{section}."): keys.many(key, _names)
                        for key in keys.starting_with(f"{section}.")} for section in ("derive", "where")},
-            keys.flag("privacy.allow_site_totals"))
+            keys.flag("privacy.allow_site_totals"), queries)
         keys.require_all_used()
         if config.scheme and config.protection != "masked":
             raise AnabranchError(f"{file}: privacy.scheme needs privacy.protection: masked")
@@ -149,6 +155,12 @@ class _Keys:
 
     def take_all(self, prefix: str) -> Entries:
         return {key: self._entries.pop(key) for key in self.starting_with(prefix)}
+
+    def take_queries(self) -> dict[str, Query]:
+        entries = self.take_all("data.")
+        queries = take_queries(self._file, entries)
+        self._entries |= entries
+        return queries
 
     def section(self, name: str) -> list[str]:
         return [key for key in self._entries if key.partition(".")[0] == name]

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import fractions
 import io
 import pathlib
 import re
@@ -10,13 +11,16 @@ from collections.abc import Mapping
 from typing import Any
 
 from anabranch._base.yaml_file import Entries
-from anabranch._tables.dates import ORDERS
+from anabranch._tables.cells import exact_number
+from anabranch._tables.date_styles import DateStyle
 from anabranch._tables.time_zones import zone_named
 from anabranch.errors import AnabranchError
 
 MARKS = {".": ".", "point": ".", ",": ",", "comma": ","}
-KEYS = ("encoding, decimal, dates, time_zone, missing, rename.COLUMN, columns.COLUMN.decimal, "
-        "columns.COLUMN.time_zone and columns.COLUMN.missing")
+COLUMN_KEYS = "decimal", "missing", "dates", "time_zone", "multiply", "add", "unit", "values"
+KEYS = ("sheet, encoding, decimal, dates, time_zone, missing, rename.COLUMN and columns.COLUMN, which has "
+        f"{', '.join(COLUMN_KEYS)}")
+MAX_NAME = 40  # characters of a unit or a sheet
 
 
 def read_tables(file: pathlib.Path, entries: Entries,
@@ -40,6 +44,11 @@ def read_tables(file: pathlib.Path, entries: Entries,
             raise AnabranchError(f"{file}: {key} {problem}") from None
     tables: dict[str, dict[str, Any]] = {}
     for name, fields in formats.items():
+        for column, rules in fields.get("columns", {}).items():
+            new_values = rules.get("values", {}).values()
+            if rules.keys() & {"multiply", "add"} and not all(map(_is_number, new_values)):
+                raise AnabranchError(f"{file}: tables.{name}.columns.{column} has multiply or add, so its "
+                                     "values must map to numbers, with a decimal point")
         if fields and tables.setdefault(str(data[name]), fields) != fields:
             raise AnabranchError(f"{file}: tables.{name} differs from another entry for the same path, "
                                  f"{data[name]}: make them equal, or remove one")
@@ -47,18 +56,34 @@ def read_tables(file: pathlib.Path, entries: Entries,
 
 
 def _store(fields: dict[str, Any], key: str, value: str | list[str]) -> None:
-    if column := re.fullmatch(r"columns\.(.+)\.(decimal|missing|time_zone)", key, re.DOTALL):
+    # A mapped value may contain dots too.
+    if column := (re.fullmatch(r"columns\.(.+?)\.(values\..*)", key, re.DOTALL)
+                  or re.fullmatch(rf"columns\.(.+)\.({'|'.join(COLUMN_KEYS)})", key, re.DOTALL)):
         fields, key = fields.setdefault("columns", {}).setdefault(column[1], {}), column[2]
-    if key == "missing":
+    if column and key.partition(".")[0] == "values":
+        old = key.removeprefix("values")[1:].strip()
+        if not (old and isinstance(value, str) and value.strip()):
+            raise ValueError("must map values of the file to new ones, as in {m: M, '<0,5': 0.25}. Quote a "
+                             "value with a comma, and list those that mean nothing under `missing`")
+        fields.setdefault("values", {})[old] = value.strip()
+    elif column and key in ("multiply", "add"):
+        fields[key] = _number(value, key == "multiply")
+    elif key == ("unit" if column else "sheet"):
+        if not isinstance(value, str) or not 0 < len(value.strip()) <= MAX_NAME:
+            raise ValueError(f"is {value!r}, but must be a name of up to {MAX_NAME} characters")
+        fields[key] = value.strip()
+    elif key == "missing":
         fields[key] = _codes(value)
     elif key == "decimal":
         if not isinstance(value, str) or value.lower() not in MARKS:
             raise ValueError(f"is {value!r}, but must be point or comma")
         fields[key] = MARKS[value.lower()]
     elif key == "dates":
-        if not isinstance(value, str) or value.lower() not in ORDERS:
-            raise ValueError(f"is {value!r}, but must be {' or '.join(ORDERS)}")
-        fields[key] = value.lower()
+        try:
+            style = DateStyle.of(value if isinstance(value, str) else "")
+        except ValueError as expected:
+            raise ValueError(f"is {value!r}, but must be {expected}") from None
+        fields[key] = value if style.pattern or style.origin else style.order
     elif key == "time_zone":
         try:
             zone_named(value if isinstance(value, str) else "")
@@ -73,6 +98,21 @@ def _store(fields: dict[str, Any], key: str, value: str | list[str]) -> None:
         fields.setdefault("rename", {})[key.removeprefix("rename.")] = value.strip()
     elif value or key not in ("", "rename", "columns"):
         raise ValueError(f"is not a setting. The keys of a table are {KEYS}")
+
+
+def _is_number(text: str) -> bool:
+    return text.isascii() and not text.isalpha() and "," not in text and exact_number(text) is not None
+
+
+def _number(value: str | list[str], is_factor: bool) -> float:
+    """A fraction is exact where a decimal would be rounded, as in 5/9."""
+    parts = [each.strip() for each in value.split("/")] if isinstance(value, str) else []
+    if 0 < len(parts) <= 2 and all(map(_is_number, parts)):
+        above, below = map(fractions.Fraction, [*parts, "1"][:2])
+        if below and (1e-30 < abs(above / below) < 1e30 or not (above or is_factor)):
+            return float(above / below)
+    raise ValueError(f"is {value!r}, but must be a number{' other than 0' * is_factor}, such as 0.1, or a "
+                     "fraction such as 1/88.4")
 
 
 def _codes(value: str | list[str]) -> list[str]:
