@@ -127,7 +127,7 @@ def _take_part(folder: pathlib.Path, config: WorkerConfig, saves: bool) -> str:
                                      key=read_signing_key(config.key))
     token_source.callback_for(invitation)  # before the app's modules could be taken for those that it imports
     paths, state = config.paths, folder / "state"
-    declare(config.tables)
+    declare(config.tables, config.max_memory)
     read_at = time.time()
     if config.task == "statistics":
         return analysis_runs.summarize(invitation, folder, config, paths, floor)
