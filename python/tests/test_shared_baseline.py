@@ -15,6 +15,7 @@ from anabranch._questions.analyses import cox
 from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.shared_times import merged_times
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._questions.totals import program
 from anabranch._questions.totals.small_cells import is_small
 
 lifelines = pytest.importorskip("lifelines")
@@ -178,7 +179,8 @@ def test_a_time_with_a_large_share_of_the_events_is_an_error_unless_it_was_recor
 def test_the_estimated_shift_is_near_the_true_one_before_the_correction(limits, monkeypatch):
     rows = cohort(np.random.default_rng(3), 5000, 0.3, strength=3, pattern="by arm")
     true, estimated = refused_shift(rows, monkeypatch, 30, limits=limits)
-    monkeypatch.setattr(MergedLikelihood, "drift", lambda likelihood: np.zeros(len(TERMS)))
+    drift = MergedLikelihood.drift
+    monkeypatch.setattr(MergedLikelihood, "drift", lambda likelihood: 0 * (yield from drift(likelihood)))
     uncorrected = distance(shared(rows, 30, limits=limits), rows)
     assert estimated > true > 0.5 and estimated == pytest.approx(uncorrected, rel=0.3)
 
@@ -209,7 +211,7 @@ def test_no_combination_of_the_sums_is_of_fewer_than_five_rows(seed):
     def fit(limits, own):
         times, events = (own[:0] if limits.seat.name is None else own).T
         merged = yield from merged_times(grid := np.arange(1.0, 8), times, events, 5, limits)
-        likelihood = MergedLikelihood(np.ones((len(times), 1)), grid, times, events, merged)
+        likelihood = MergedLikelihood(np.ones((len(times), 1)), grid, times, events, merged, None)
         # Besides the risk sums, everybody knows all rows, and the events of each merged time.
         ended = events[:, None] * np.eye(len(merged.ends))[np.searchsorted(grid[merged.ends], times)]
         weights.extend([*likelihood._exposure(unit), 1, *own_events]
@@ -230,6 +232,24 @@ def test_no_combination_of_the_sums_is_of_fewer_than_five_rows(seed):
     for chosen in itertools.chain(*(itertools.combinations(small, count) for count in range(1, 5))):
         others = np.delete(classes, chosen, axis=0)
         assert sizes[list(chosen)].sum() >= 5 or np.linalg.matrix_rank(others, 1e-9) == rank, cells
+
+
+@pytest.mark.parametrize("every", [7, 20], ids=["merged", "recorded"])
+def test_no_sum_has_a_term_by_time(every, monkeypatch):
+    """That of a rare indicator is often one row's risk, whose logarithms give the row's other terms."""
+    random, opened = np.random.default_rng(0), []
+    rows = pd.DataFrame({"arm": 1 * (random.random(1500) < 0.02), "age": random.normal(60, 10, 1500).round(1),
+                         "marker": random.normal(size=1500)})
+    life = random.exponential(300 / np.exp(0.4 * rows.arm + 0.03 * (rows.age - 60)))
+    life, end = (np.ceil(life / 20) * 20, 200) if every == 20 else (np.ceil(life), 900)
+    rows = rows.assign(days=np.minimum(life, end), died=1 * (life <= end))
+    as_floats = program.as_floats
+    monkeypatch.setattr(program, "as_floats", lambda *given: opened.append(as_floats(*given)) or opened[-1])
+    found = shared(rows, every)
+
+    assert any(found._fit["shifts"]) == (every == 7) and distance(found, rows) < (0.2 if every == 7 else 1e-4)
+    assert max(map(len, opened)) <= max(len(found._fit["times"]) + 1, (len(TERMS) + 1) ** 2) < 2 * len(
+        found._fit["times"])
 
 
 def test_times_that_pass_as_they_are_recorded_need_censored_rows_that_pass_between_them():

@@ -157,7 +157,9 @@ def test_the_judge_sees_only_the_shuffled_gains_of_passing_splits(monkeypatch):
     expected = np.where((a > 5) & (a < 57), (left.sum(axis=0) * 62.0) ** 2 / (a * (62 - a)), 0)
     assert chosen == expected.argmax()
     one, other = (scores(each)[0] for each in seen)
-    np.testing.assert_allclose([np.sort(one), np.sort(other)], [np.sort(expected)] * 2, 1e-9)
+    np.testing.assert_allclose([np.sort(one), np.sort(other)], [np.sort(expected)] * 2, splits.TIE / 2)
+    # Further digits would show the numbers of rows and the sums behind each gain.
+    assert np.median(np.abs(np.sort(one)[2:] / np.sort(expected)[2:] - 1)) > splits.TIE / 20
     assert (np.argsort(one) != np.argsort(other)).mean() > 0.5
     assert not seen[0][:, 0, one == 0].any()
     first, second = (each[:, 0, np.argsort(own)[2:]].astype(float) for each, own in zip(seen, [one, other],

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import functools
 from collections.abc import Callable
+from typing import Any
 
 import numpy as np
 
@@ -18,20 +19,20 @@ from anabranch._questions.analyses.glm import require_many_clusters
 from anabranch._questions.analyses.kaplan_meier import follow_up, on_grid
 from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.newton import Evaluation, newton, product
-from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
 from anabranch._questions.analyses.rows import Memory, Rows
+from anabranch._questions.analyses.shared_likelihood import SharedLikelihood
 from anabranch._questions.analyses.shared_times import merged_times, recorded_times
+from anabranch._questions.disclosure.hidden_products import HiddenProducts
 from anabranch._questions.disclosure.isolation import column_of
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.relations import View
-from anabranch._questions.totals.program import FitError, Program, Request, add_reals, counts
+from anabranch._questions.totals.program import FitError, Program, Request, counts, together
 from anabranch.errors import AnabranchError
 
 MAX_RISK_VALUES = 200_000  # times × coefficients of a shared baseline
 LARGEST_SHIFT = 0.5  # in standard errors
 MARGIN = 1.5  # the error that a correction leaves, as a multiple of it
 DEVIATIONS = 2  # of the part of a shift that no site can compute
-SHIFTS = "the effect of rounded and merged times on the score"
 
 
 def memory(analysis: Analysis) -> Memory:
@@ -43,7 +44,7 @@ def memory(analysis: Analysis) -> Memory:
     width = size + strata.count_of(analysis)  # in the check of the design
     copies = 6 + sum(more for key,
                      more in (("strata", 1), ("entry", 2), ("errors", 5)) if key in analysis.options)
-    return Memory(8 * (2 * len(analysis.columns) + copies * size + 20), 400 * width**2 + 600 * shared)
+    return Memory(8 * (2 * len(analysis.columns) + copies * size + 20), 400 * width**2 + 2000 * shared)
 
 
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
@@ -92,20 +93,21 @@ def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> P
     view = View(design.terms, [column_of(analysis["event"], events)], np.arange(len(times)))
     yield from design.count({analysis["event"]: events}, [view])
     choice = grid, times, events, analysis["min_events"], limits
-    if found := (yield from recorded_times(*choice)):
+    both: list[Program[Any]] = [recorded_times(*choice), HiddenProducts.agreed(limits.terms.test)]
+    found, products = yield from together(both)
+    if found:
         ends, ties = found
         x = yield from _standardized(design, view, (events > 0) | (times >= grid[ends[0]]), limits)
-        efron = PartialLikelihood(x, np.searchsorted(grid[ends], times, "right"), events, len(ends) + 1,
-                                  np.append(0, ties))
+        efron = SharedLikelihood(x, np.searchsorted(grid[ends], times, "right"), events, np.append(0, ties),
+                                 products)
         fit, _ = yield from _by_time(design, efron, grid[ends], ties)
         return fit | {"shifts": [0.0] * len(design.names)}
     merged = yield from merged_times(*choice)
     first = grid[np.argmax(np.cumsum(merged.spread[1]) >= 1)]
     x = yield from _standardized(design, view, (events > 0) | (times >= first), limits)
-    likelihood = MergedLikelihood(x, grid, times, events, merged)
+    likelihood = MergedLikelihood(x, grid, times, events, merged, products)
     fit, covariance = yield from _by_time(design, likelihood, grid[merged.ends], merged.events)
-    drift, variance = yield from add_reals(SHIFTS, [likelihood.drift(),
-                                                    likelihood.scatter(covariance, limits.pooled)])
+    drift, variance = yield from together([likelihood.drift(), likelihood.scatter(covariance, limits.pooled)])
     # The correction for the drift is linear, so it falls short in a wide merged time.
     step, errors = product(covariance, drift), np.sqrt(covariance.diagonal())
     shifts = (MARGIN * np.abs(step) + DEVIATIONS * np.sqrt(variance)) / errors
@@ -124,7 +126,7 @@ def _standardized(design: Design, view: View, has_weight: Array, limits: Limits)
     return design.matrix(slice(None))
 
 
-def _by_time(design: Design, likelihood: MergedLikelihood | PartialLikelihood, times: Array, ties: Array
+def _by_time(design: Design, likelihood: MergedLikelihood | SharedLikelihood, times: Array, ties: Array
              ) -> Program[tuple[Document, Array]]:
     evaluate = functools.partial(likelihood.evaluate, state=[design.means, design.deviations, ties])
     fit, _, covariance = yield from solve(design, evaluate, int(ties.sum()), "constant")

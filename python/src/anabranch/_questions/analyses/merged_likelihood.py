@@ -10,12 +10,15 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.newton import Evaluation, upper
-from anabranch._questions.analyses.partial_likelihood import add_up
+from anabranch._questions.analyses.shared_likelihood import with_hidden_means
 from anabranch._questions.analyses.shared_times import MergedTimes
+from anabranch._questions.disclosure.hidden_products import FRACTION_BITS, HiddenProducts, fixed_point
+from anabranch._questions.disclosure.hidden_products import times as multiplied
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 
 EVEN_SHARE = 0.01  # of a merged time's hazard, so that each of its events has a weight
 TAIL_EVENTS = 15  # whose hazard continues where the curve ends
+SHIFTS = "the effect of rounded and merged times on the score"
 MISPLACED = 0.3  # the typical error of the curve's counts, as a share of the fewest rows that pass
 
 
@@ -24,13 +27,14 @@ class MergedLikelihood:
 
     A merged time therefore needs one sum: the risks, each weighted by the share of the hazard that precedes
     the row's time. No two events have the same weight, so a combination of such sums that tells the rows of
-    a merged time apart rests on all of its events.
+    a merged time apart rests on all of its events. The sums of the regressors by time stay hidden.
     """
 
-    def __init__(self, matrix: Array, grid: Array, times: Array, events: Array, merged: MergedTimes) -> None:
+    def __init__(self, matrix: Array, grid: Array, times: Array, events: Array, merged: MergedTimes,
+                 products: HiddenProducts) -> None:
         """matrix: the regressors after a column of ones"""
         ends, ties = merged.ends, merged.events
-        self._x, self._events, self._ties = matrix, events, ties
+        self._x, self._events, self._ties, self._products = matrix, events, ties, products
         cells, time_of = np.searchsorted(grid, times), np.searchsorted(ends, np.arange(len(grid)))
         at_risk, hazard = _curve(grid, spread := _stretched(merged), int(ties.sum()))
         hazard += (EVEN_SHARE * (np.bincount(time_of, hazard) + 1e-6) / np.bincount(time_of))[time_of]
@@ -59,19 +63,19 @@ class MergedLikelihood:
             eta = x @ beta
             risk = np.exp(eta)
             own = np.stack([self._exposure(column * risk) for column in self._x.T], axis=1)
-        exposed, = yield from add_reals("risk sums by time", [own], beta, WIDE_BITS)
+        exposed, = yield from add_reals("risk sums by time", [own[:, 0]], beta, WIDE_BITS)
         if self._unweighted is None:
-            self._unweighted = exposed[:, 0]
+            self._unweighted = exposed
         with np.errstate(all="ignore"):
-            rates, means = self._ties / exposed[:, 0], exposed[:, 1:] / exposed[:, :1]
+            rates, means = self._ties / exposed, own[:, 1:] / exposed[:, None]
             whole = rates * self._widths
             within = rates[slots] * self._reached
             expected = risk * ((np.cumsum(whole) - whole)[slots] + within)
-            parts = [self._log_rows + self._share @ np.log(exposed[:, 0] / self._unweighted)
-                     - self._events @ eta, (self._events - expected) @ x,
-                     upper((x.T * expected) @ x - (means.T * self._share) @ means)]
-        self._last = risk, rates, means
-        return (yield from add_up(parts, beta, state))
+            parts = [self._log_rows + self._share @ np.log(exposed / self._unweighted) - self._events @ eta,
+                     (self._events - expected) @ x, upper((x.T * expected) @ x)]
+            weighted = means * np.sqrt(self._ties)[:, None]
+        self._last = risk, rates, means  # the means are the site's part of the pooled ones
+        return (yield from with_hidden_means(parts, weighted, self._products, beta, state))
 
     def _exposure(self, weights: Array, power: int = 1) -> Array:
         leaving = np.bincount(self._slots, weights, len(self._ties))
@@ -79,34 +83,40 @@ class MergedLikelihood:
         return np.asarray(later * self._widths**power
                           + np.bincount(self._slots, weights * self._reached**power, len(self._ties)))
 
-    def drift(self) -> Array:
-        """The site's share of what the last score would gain on the exact times, to first order.
+    def drift(self) -> Program[Array]:
+        """What the last score would gain on the exact times, to first order.
 
         The mean of the rows at risk drifts within a merged time, which matters if its events come earlier
         or later than the fit expects.
         """
         risk, rates, means = self._last
+        ended = np.bincount(self._slots, self._events * (self._reached - self._own), len(rates))
+        late = rates * (ended - rates * self._exposure(risk, 2) / 2)
         if len(rates) == 1:  # the rows with the highest risks leave first
-            return np.asarray((risk * (self._x[:, 1:] - means).T) @ risk * rates * self._late(risk, rates)
-                              / max(risk.sum(), 1e-300))
+            means, = yield from add_reals("the mean of all rows at risk", [means])
+            own = (risk * (self._x[:, 1:] - means).T) @ risk * late / max(risk.sum(), 1e-300)
+            return (yield from add_reals(SHIFTS, [own]))[0]
         whole = rates * self._widths
         slopes = np.gradient(means, np.cumsum(whole) - whole / 2, axis=0)
-        return np.asarray(-(rates * self._late(risk, rates)) @ slopes)
+        shares = yield from self._products.reals(np.column_stack([-late, slopes]))
+        own = multiplied(shares[..., :1], shares[..., 1:]).sum(axis=0)
+        return (yield from self._products.opened_reals(SHIFTS, own))
 
-    def _late(self, risk: Array, rates: Array) -> Array:
-        ended = self._events * (self._reached - self._own)
-        return np.asarray(np.bincount(self._slots, ended, len(rates)) - rates * self._exposure(risk, 2) / 2)
+    def scatter(self, covariance: Array, least: int) -> Program[Array]:
+        """The variance that the unknown order of the rows adds to each coefficient.
 
-    def scatter(self, covariance: Array, least: int) -> Array:
-        """The site's share of the variance that the unknown order of the rows adds to each coefficient."""
-        risk, rates, _ = self._last
+        It is a weighted sum of the squares x² + (m - 2x) m, for each row's x and the mean m of its time.
+        """
+        (risk, rates, means), slots, products = self._last, self._slots, self._products
         doubt = np.hypot(MISPLACED * least / np.maximum(self._at_risk, least), self._blur)
-        return np.asarray(np.square(risk * rates[self._slots] * doubt)
-                          @ np.square(self._deviations() @ covariance))
-
-    def _deviations(self) -> Array:
-        """Of each row from the rows at risk at its time."""
-        return np.asarray(self._x[:, 1:] - self._last[2][self._slots])
+        weights, units = np.square(risk * rates[slots] * doubt), covariance.diagonal()
+        x = self._x[:, 1:] @ (covariance / units)
+        by_time = [np.bincount(slots, weights * each, len(rates)) for each in [1, *x.T]]
+        shares = yield from products.reals(np.column_stack([*by_time, means @ (covariance / units)]))
+        total, sums, means = np.split(shares, [1, len(by_time)], axis=2)
+        factors, = yield from products.shares([multiplied(total, means) - (2 * sums[0] << FRACTION_BITS)])
+        own = multiplied(factors, means).sum(axis=0) + fixed_point(weights @ np.square(x), 3)
+        return np.asarray((yield from products.opened_reals(SHIFTS, own, 3)).clip(0) * np.square(units))
 
 
 def _stretched(merged: MergedTimes) -> Array:

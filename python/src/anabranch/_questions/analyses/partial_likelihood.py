@@ -10,7 +10,7 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.newton import Evaluation, symmetric, upper
-from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
+from anabranch._questions.totals.program import Program, add_reals
 
 EVENTS_AT_ONCE = 1 << 18
 
@@ -43,12 +43,6 @@ class PartialLikelihood:
         # A time's logarithms and products are not exact, so sites add them in shares instead of each
         # computing them for the shared state.
         self._share = own / np.maximum(self._ties, 1)
-
-    def evaluate(self, beta: Array, state: list[Any]) -> Program[Evaluation]:
-        """For a shared baseline."""
-        eta, risk, leaving, tied = self._risks(beta)
-        leaving, tied = yield from add_reals("risk sums by time", [leaving, tied], beta, WIDE_BITS)
-        return (yield from add_up(self._terms(eta, risk, self._sets(risk, leaving, tied)), beta, state))
 
     def terms(self, beta: Array) -> list[Any]:
         """The loss, the score and the information of a stratum."""

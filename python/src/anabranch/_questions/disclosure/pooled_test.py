@@ -74,6 +74,10 @@ class PooledTest:
         self._further = shared[2:] if self._is_first else [] if self._is_second else shared
         self.run = hashlib.sha256(repr(list(keys)).encode()).hexdigest()[:32]
 
+    def new_secret(self, label: str) -> bytes:
+        """Returns one that only this site knows, and that no other call returns."""
+        return derive(self.seat.secret, label, next(self._numbers))
+
     def within(self, counters: Array, ranges: Sequence[Range], vetoes: Array | bool = False
                ) -> Program[Array]:
         """Returns for each cell whether a pooled counter lies in one of its ranges, or a site has vetoed it.
@@ -119,7 +123,7 @@ class PooledTest:
 
     def any_site(self, flags: Array) -> Program[Array]:
         """Returns where some site has set a flag. Random values hide how many have, and which."""
-        random = KeyStream(derive(self.seat.secret, "flags", next(self._numbers)))
+        random = KeyStream(self.new_secret("flags"))
         total, = yield Request("which cells fail", [residues(_drawn(random, flags.shape) * flags)])
         return np.asarray(total.reshape(flags.shape) != 0)
 

@@ -30,7 +30,8 @@ MODULUS = math.prod(prime(WORD_BITS, word) for word in (1, 2, 3))
 HALF_PAD_BITS = 41  # the pads of 256 sites fit three words
 ROOT_BITS, SPREAD_BITS = 124, 16  # a factor is the product of two roots, each from 2^108 to 2^124
 BLINDED_BITS = 88
-TIE = 1e-8  # gains that are this close count as equal, because the factors leave rounding errors
+GAIN_BITS = 29  # that the judge sees
+TIE = 1e-8  # gains that are this close count as equal
 LEAST_SCORE = 2.0**40  # a lower one could be such an error
 FLAGS_IN_A_WORD = 24
 CONSENT = "ask all sites to set privacy.allow_small_tree_cells"
@@ -215,9 +216,11 @@ def _blinded(shares: Array, is_allowed: Array, goal: Goal, is_first: bool, rando
     s, t, v, w = _roots(random, (4, len(node)))
     sign = 1 - 2 * (random.take(len(node), "u1") & 1).astype(np.int64)
     shift, least = 2 * ROOT_BITS - BLINDED_BITS, (2 * min(goal.lightest, 1 << SUM_BITS) - 1) * is_first
+    # With all its digits, a gain would show the whole numbers of which it is a ratio.
+    blurred = s * t + (s * t * (_wide(random, s.shape) >> 64) >> 64 + GAIN_BITS)
     blinded = np.zeros((5, *is_allowed.shape), object)
     blinded[:, node, candidate] = [
-        (s * t * sign * (own * whole - gradient * a) >> shift + SUM_BITS + 1) // whole,
+        (blurred * sign * (own * whole - gradient * a) >> shift + SUM_BITS + 1) // whole,
         (s * s * a >> shift) // whole, (t * t * (whole * is_first - a) >> shift) // whole,
         v * v * (2 * weight - least) >> shift + SUM_BITS + 2,
         w * w * (2 * (hessian * is_first - weight) - least) >> shift + SUM_BITS + 2]

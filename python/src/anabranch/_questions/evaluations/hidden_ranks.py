@@ -6,6 +6,9 @@ Only the order of the rows within a bin is in doubt, however wide the intervals 
 
 from __future__ import annotations
 
+import hashlib
+import random
+
 import numpy as np
 
 from anabranch._base.shareable import ShareableError
@@ -16,6 +19,7 @@ from anabranch._questions.disclosure.pooled_test import MISMATCH
 from anabranch._questions.evaluations.ranking import Estimate, Ranking
 from anabranch._questions.totals.program import Program
 
+PRECISION_BITS = 20  # of the average precision
 CUTS = 8  # of each range in one step of a search
 
 
@@ -29,7 +33,7 @@ class HiddenRanks:
 
     @staticmethod
     def of(ranking: Ranking, limits: Limits) -> Program[HiddenRanks]:
-        products = yield from HiddenProducts.agreed(limits.seat)
+        products = yield from HiddenProducts.agreed(limits.terms.test)
         shares = yield from products.shares([ranking.bins.counted(each)[::-1] for each in ranking.scores])
         return HiddenRanks(ranking, limits, products, *shares)
 
@@ -69,13 +73,24 @@ class HiddenRanks:
         # Another row in an event's bin changes its precision by at most 1 / r, and r is then at least 2.
         weights = (unit // np.maximum(low, 2))[self._is_loose]
         doubts = times(positive, self._negative), times(positive, positive) - positive[0]
-        value, up, down = (each / (unit * events) for each in (yield from products.opened(
-            "the precision at each event",
-            [precisions @ (8 * unit // scale**3), *(each[self._is_loose] @ weights for each in doubts)])))
+        own = [precisions @ (8 * unit // scale**3), *(each[self._is_loose] @ weights for each in doubts)]
+        own = [each + noise for each, noise in zip(own, self._noise(unit * events), strict=True)]
+        value, up, down = (each / (unit * events)
+                           for each in (yield from products.opened("the precision at each event", own)))
         errors, is_first = ((high - low) ** 6 / scale**3).astype(float), low == 1
         later = float(errors[~is_first].max(initial=0))
         error = float((errors * high)[is_first].max(initial=0)) / events + value * later / (1 - later)
         return Estimate(min(value, 1), max(value - error - down / 2, 0), min(value + error + up, 1))
+
+    def _noise(self, one: int) -> list[int]:
+        """All digits of the three sums would give the label at each rank, so each site blurs the last ones.
+
+        The same scores get the same noise, which repeated runs cannot average. The lower bound allows for it.
+        """
+        chance = random.Random(hashlib.sha256(np.concatenate(self._ranking.scores).tobytes()).digest())
+        most = (one >> PRECISION_BITS) // len(self._limits.seat.sites)
+        value, up, down = (chance.randrange(most) for _ in range(3))
+        return [value, up, down + 2 * most]
 
     def _rank_ranges(self) -> Program[tuple[Array, Array]]:
         """For each bin, the least and the greatest rank that its last row can have, within a factor of 2.

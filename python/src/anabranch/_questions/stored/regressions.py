@@ -10,6 +10,7 @@ from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.analyses import cox, glm
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.merged_likelihood import SHIFTS
 from anabranch._questions.analyses.newton import product, symmetric, upper
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.analyses.strata import Strata
@@ -102,6 +103,6 @@ def _neutral(request: Request) -> Array | None:
     last: Part | None = request.parts[-1] if request.parts else None
     if isinstance(last, Levels):
         return np.asarray(np.arange(len(last.values)) % len(LEVELS) == 0, np.int64)
-    return np.zeros(2, np.int64) if request.about == cox.SHIFTS else None
+    return np.zeros(2, np.int64) if request.about == SHIFTS else None
 
 

@@ -11,6 +11,7 @@ from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses import cox
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.merged_likelihood import SHIFTS
 from anabranch._questions.analyses.newton import Evaluation, product, upper
 from anabranch._questions.analyses.partial_likelihood import add_up
 from anabranch._questions.disclosure.isolation import column_of
@@ -57,7 +58,7 @@ def program(analysis: Analysis, design: CountedDesign) -> Program[Document]:
     fit["times"] = np.array(grid)[shared.ends].tolist()
     if analysis.version == 1:
         return fit
-    scores, sites = yield from add_reals(cox.SHIFTS, [np.zeros((1 + 2 * shared.keeps_order, size)), 0])
+    scores, sites = yield from add_reals(SHIFTS, [np.zeros((1 + 2 * shared.keeps_order, size)), 0])
     rounding, *merging = np.abs(product(covariance, scores.T).T) / np.sqrt(covariance.diagonal())
     fit |= {"grouped": int(sites)} if analysis.version > 2 else {}
     fit |= {"events_by_time": ties.tolist(),
