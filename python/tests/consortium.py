@@ -127,7 +127,8 @@ class Consortium(contextlib.AbstractContextManager):
         """Prepares the start of a server or a site as `by_default` says, and returns its arguments."""
         command = None if self.by_default or not arguments else arguments[0]
         if command == "site" and (file := self.home(name) / "site.yaml").exists():
-            file.write_text(consenting(file.read_text("utf-8")), "utf-8")
+            if consenting(text := file.read_text("utf-8")) != text:  # a power loss would undo a needless write
+                file.write_text(consenting(text), "utf-8")
         if command in ("serve", "run-manager"):
             return command, "--set=protection.kind=plain", *arguments[1:]
         return arguments
