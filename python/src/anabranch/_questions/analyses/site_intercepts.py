@@ -105,9 +105,10 @@ class OwnIntercept:
         """The first checks of the sums within sites. They show no value, so they can run beside others."""
         def refusal_of(check: Program[None]) -> Program[RefusalError | None]:
             try:
-                return (yield from check)
+                yield from check
             except RefusalError as refusal:
                 return refusal
+            return None
 
         found = yield from together(map(refusal_of, [self._limits.require_hidden_means(len(self.rows)),
                                                      self._model.design.require_varied_within(self._view)]))
