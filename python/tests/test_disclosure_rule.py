@@ -40,7 +40,8 @@ def table(random, name, rows, has_dose):
         "arm": with_gaps(random.choice(CATEGORIES["arm"], rows, p=[0.6, 0.39, 0.01])),
         "stage": with_gaps(random.choice(CATEGORIES["stage"], rows, p=[0.5, 0.4, 0.09, 0.01])),
         "sex": random.choice(CATEGORIES["sex"], rows), "cost": random.normal(9, 2, rows),
-        "days": random.integers(1, 60, rows), "died": (random.random(rows) < 0.6).astype(int)})
+        "days": random.integers(1, 60, rows), "died": (random.random(rows) < 0.6).astype(int),
+        "weight": np.random.default_rng(rows).lognormal(0, 0.7, rows)})
 
 
 class Shown(NamedTuple):
@@ -180,6 +181,42 @@ class Study:
             is_whole = not hidden and None not in own["all"].get("counts", ())
             assert own["pvalue"] is None or is_whole
 
+    def weighted(self, what, total, rows):
+        if total is not None:
+            assert total == pytest.approx(rows["weight"].sum()), what
+            assert not 2 * rows["weight"].max() > total * 1.001, what
+            self.shown.append(Shown(what, frozenset(rows.index)))
+
+    def weighted_table(self, where, criterion):
+        result, used = self.analysis({"kind": "table1", "group": "sex", "columns": ["stage", "lab"],
+                                      "weights": "weight"}, where, criterion, ["sex"], ["stage", "lab"])
+        for label, rows in self.groups("sex", result.value["lab"]["groups"], used).items():
+            stage, lab = (result.value[name]["groups"][label] for name in ("stage", "lab"))
+            counts = dict(zip(analysis_of(result._document).categories["stage"], stage["counts"],
+                              strict=True))
+            for category, total in counts.items():
+                self.weighted(f"weight of {category}", total, rows[rows["stage"] == category])
+            if merged := stage.get("merged"):
+                self.weighted("merged weight", merged["count"],
+                              rows[rows["stage"].isin(merged["categories"])])
+            if lab["mean"] is not None:
+                known = rows.dropna(subset="lab")
+                self.weighted("weighted lab", known["lab"] @ known["weight"] / lab["mean"], known)
+
+    def balance(self, where, criterion):
+        result, used = self.analysis({"kind": "glm", "family": "binomial", "outcome": "died",
+                                      "terms": ["sex"],
+                                      "weights": {"propensity": {"treatment": "sex",
+                                                                 "terms": ["age", "lab"]}}},
+                                     where, criterion, ["sex", "lab"])
+        scores = formulas.logit("male ~ age + lab",
+                                used.assign(male=(used["sex"] == "M") * 1)).fit(disp=0).predict(used)
+        for group, low, high, count in result.overlap.itertuples(index=False):
+            self.counted("scores", count,
+                         used[(used["sex"] == group[-1]) & (scores >= low) & (scores < high)])
+        for sex, rows in used.assign(weight=1 / scores.where(used["sex"] == "M", 1 - scores)).groupby("sex"):
+            self.weighted("arm", result.effective_sizes["sum of weights"][int(sex == "M")], rows)
+
     def curves(self, where, criterion):
         group = self.random.choice(["arm", "sex"])
         result, used = self.analysis({"kind": "kaplan-meier", "time": "days", "event": "died", "group": group,
@@ -235,7 +272,8 @@ class Study:
 @pytest.mark.parametrize("seed", range(size(4, full=60)))
 def test_every_number_is_exact_and_rests_on_enough_rows_alone_and_as_a_difference(tmp_path, seed):
     study, answered = Study(tmp_path, seed), 0
-    kinds = [study.statistics, study.table_one, study.curves, study.regression, study.cox, study.trees]
+    kinds = [study.statistics, study.table_one, study.curves, study.regression, study.cox, study.trees,
+             study.weighted_table, study.balance]
     for index in study.random.permutation(2 * len(kinds)):
         try:
             kinds[index % len(kinds)](*CRITERIA[study.random.integers(len(CRITERIA))])

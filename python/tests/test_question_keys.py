@@ -4,7 +4,7 @@
 import pytest
 
 from anabranch._questions.analyses.definition import KINDS, Analysis
-from anabranch._questions.analyses.question_keys import DESCRIPTION
+from anabranch._questions.analyses.question_keys import DESCRIPTION, flattened
 from anabranch._site.question_text import FUNCTIONS
 from anabranch._tables.derivations import RECODE, SCALE
 
@@ -20,6 +20,8 @@ QUESTIONS = [
     ({"kind": "boosting", "objective": "multi:softprob", "num_class": 3, "outcome": "y", "features": ["a"]},
      "ya"),
     ({"kind": "table1", "columns": ["a", "b"]}, "ab"),
+    ({"kind": "glm", "family": "binomial", "outcome": "y", "terms": ["t"], "marginal": "t",
+      "weights": {"propensity": {"treatment": "t", "terms": ["a:b", "@site"], "trim": 0.1}}}, "ytab"),
     ({"kind": "app", "columns": ["a"]}, "a")]
 
 
@@ -27,7 +29,7 @@ QUESTIONS = [
 def test_every_key_is_described(given, columns):
     analysis = Analysis.of(given)
 
-    assert analysis.options.keys() <= DESCRIPTION["keys"].keys()
+    assert flattened(analysis.options).keys() <= DESCRIPTION["keys"].keys()
     assert analysis.columns == list(columns)
 
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.tabulation import lines_of, write_csv
+from anabranch._questions.analyses.definition import APP, Analysis
 from anabranch._researcher.run import Run, read_run
 from anabranch.errors import AnabranchError
 lazy from anabranch._apps.analyses import generator_of
@@ -18,12 +19,11 @@ lazy from anabranch._apps.archive import Archive
 lazy from anabranch._apps.folder import extra_of
 lazy from anabranch._protocol.privacy.exact_sums import TENSOR, Runs
 lazy from anabranch._protocol.transport.download import combined_digest
-lazy from anabranch._questions.analyses.definition import APP, Analysis
-lazy from anabranch._questions.analyses.reports import SECTIONS, report
+lazy from anabranch._questions.analyses import plots
+lazy from anabranch._questions.analyses.reports import SECTIONS, report, with_current_notes
 lazy from anabranch._questions.analyses.results import (
     AnalysisResult,
     BoostingResult,
-    RegressionResult,
     announced,
     result_from,
 )
@@ -74,18 +74,19 @@ def export_file(document: Document, target: pathlib.Path) -> None:
         result.to_csv(target)
     elif target.suffix.lower() == ".json" and isinstance(result, BoostingResult):
         result.save_model(target)
-    elif target.suffix.lower() == ".svg" and isinstance(result, RegressionResult):
-        result.save_forest_plot(target)
+    elif target.suffix.lower() == ".svg" and (drawn := plots.of(with_current_notes(document))):
+        target.write_text(next(iter(drawn.values())), "utf-8")
     else:
         raise AnabranchError("an analysis is exported to a .csv file, boosted trees also to a .json file, a "
-                             "regression's forest plot to a .svg file, and everything to a folder without a "
-                             "suffix. The dashboard has the other plots, such as Kaplan-Meier curves")
+                             "forest plot or survival curves to a .svg file, and everything to a folder "
+                             "without a suffix")
 
 
 def export_beside(document: Document, folder: pathlib.Path) -> None:
     """Raises the analysis' error if it has no result."""
     export_file(document, folder / "result.csv")
-    if isinstance(result_from(document), BoostingResult):
+    (result := result_from(document)).save_plots(folder)
+    if isinstance(result, BoostingResult):
         export_file(document, folder / "model.json")
     for name in SECTIONS.keys() & document.keys():
         with open(folder / f"{name}.csv", "w", encoding="utf-8", newline="") as stream:

@@ -61,7 +61,7 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     require_many_clusters(analysis, design.clusters, len(design.names))
     (total,), = yield Request("the number of events", [counts([events.sum()])])
     require_events(analysis, int(total))
-    yield from design.standardize({}, None, groups)
+    yield from design.standardize({}, None if own.weights is None else own.weights.__getitem__, groups)
     return (yield from with_tests(design, own, *(yield from fit_strata(analysis, design, own, int(total)))))
 
 

@@ -29,9 +29,15 @@ def with_at_risk(censored: Sequence[Sequence[float]], events: Sequence[Sequence[
 
 def estimate(at_risk: Array, events: Array) -> tuple[Array, Array, Array]:
     """The curve and its interval, which uses Greenwood's variance on the log-log scale."""
-    survival = np.cumprod(1 - events / at_risk)
     with np.errstate(all="ignore"):
-        spread = np.sqrt(np.cumsum(events / (at_risk * (at_risk - events)))) / -np.log(survival)
+        return with_interval(np.cumprod(1 - events / at_risk),
+                             np.cumsum(events / (at_risk * (at_risk - events))), events)
+
+
+def with_interval(survival: Array, variance: Array, events: Array) -> tuple[Array, Array, Array]:
+    """variance: of the curve's logarithm"""
+    with np.errstate(all="ignore"):
+        spread = np.sqrt(variance) / -np.log(survival)
         # A fraction of an event would give an interval that reaches 0.
         spread = np.where(np.cumsum(events) < 1, np.minimum(spread, 1), spread)
         low, high = (np.where(survival % 1 > 0, survival ** np.exp(sign * critical_value(0.05) * spread),

@@ -22,8 +22,10 @@ from anabranch._questions.analyses.curve_statistics import (
     log_rank,
     overview_of,
     with_at_risk,
+    with_interval,
 )
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.disclosure.life_tables import TOLERANCE
 from anabranch._tables.preparation import SITE
 
 MOST_STRETCHES = 4  # that a text lists
@@ -35,7 +37,18 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
     grid, estimated = np.array(analysis["times"]), with_at_risk(fit["censored"], fit["events"])
     table, overview, facts = [], [], []
     for index, (group, counts) in enumerate(zip(fit["groups"], fit["counts"], strict=True)):
-        curve = _life_table(grid, counts, estimated[:, index], fit["margins"][index], fit["is_exact"])
+        last = min(counts["shown"][-1][1], len(grid)) if counts["shown"] else 0
+        values, margins = np.array(estimate(*estimated[:2, index, :last])), fit["margins"][index]
+        if "weighted" in fit:
+            values, margins, shown = _weighted(fit["weighted"][index], estimated[:2, index, :last], margins,
+                                               counts["shown"])
+            counts = counts | {"shown": shown}
+        curve = _life_table(grid, counts, values, margins, fit["is_exact"])
+        if "weighted" in fit and not fit["is_exact"]:  # the weights are known only for unions of intervals
+            ends = {grid[min(each, len(grid) - 1)]
+                    for each in (fit["weighted"][index] or {}).get("times", ())}
+            curve = [row | {"interpolated": row["survival"] is not None and row["time"] not in ends}
+                     for row in curve]
         table += [{"group": group, **row} for row in curve]
         has_all = counts["censored"] or not counts["rows"]
         events = sum(count for _, count in counts["events"]) if has_all else None
@@ -51,8 +64,41 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
         facts.append(["times", f"rounded up to the grid, so up to {np.diff(grid, prepend=0).max():g} later"])
     test, notes = _across_sites(fit, estimated) if analysis["group"] == SITE else _within_sites(fit)
     strata = [["strata of the test", "the sites"]] if test and analysis["group"] != SITE else []
+    if "weighted" in fit:
+        strata += [["form of the test", "the robust score test of a weighted Cox model"]] * bool(test)
+        facts.append(["at_risk, events, censored", "numbers of rows, without weights"])
     return {"table": table, "overview": overview, "logrank": test, "facts": facts_of(test) + strata + facts,
             "notes": notes, "title": f"Kaplan-Meier estimate of {analysis.modeled} by {analysis['time']}"}
+
+
+def _weighted(own: Document | None, unweighted: Array, margins: Sequence[float],
+              shown: Sequence[Sequence[int]]
+              ) -> tuple[Array, Array, list[list[int]]]:
+    """Returns the curve with its interval, its margins, and the stretches of times that have a value."""
+    if not own or not (last := min(own["last"], unweighted.shape[1])):
+        return np.zeros((3, 0)), np.zeros(0), []
+    (rows, events), at_risk, ended = unweighted[:, :last], np.array(own["at_risk"]), np.array(own["events"])
+    hazards = np.minimum(ended / np.where(at_risk > 0, at_risk, 1), 1)
+    variance = np.interp(np.cumsum(hazards), np.append(0, np.cumsum(hazards)[own["times"]]),
+                         [0, *own["variances"]])[:last]
+    curve = np.array(with_interval(np.cumprod(1 - hazards[:last]), variance, events))
+    # A misplaced row moves the curve by its weight, and so does the unknown order of unequal weights.
+    step = np.append(1, curve[0, :-1]) / at_risk[:last]
+    unweighted_step = np.cumprod(np.append(1, 1 - events / rows))[:-1] / rows
+    censored_doubt, event_doubt = np.sqrt(own["doubts"])[:, :last]
+    margin = np.linalg.norm([
+        margins[:last] * step * own["weight"][:last] / unweighted_step, step * event_doubt,
+        curve[0] * np.cumsum(hazards[:last] / at_risk[:last] * np.append(0, censored_doubt[:-1]))], axis=0)
+    has_value = _flags(shown, last) & (margin <= np.maximum(TOLERANCE, 1.2 * curve[0] * np.sqrt(variance)))
+    edges = np.flatnonzero(np.diff(has_value, prepend=False, append=False))
+    return curve, margin, edges.reshape(-1, 2).tolist()
+
+
+def _flags(stretches: Sequence[Sequence[int]], times: int) -> Array:
+    found = np.zeros(times, bool)
+    for start, end in stretches:
+        found[start:end] = True
+    return found
 
 
 def _within_sites(fit: Document) -> tuple[Document | None, list[str]]:
@@ -70,6 +116,8 @@ def _within_sites(fit: Document) -> tuple[Document | None, list[str]]:
 
 def _across_sites(fit: Document, estimated: Array) -> tuple[Document | None, list[str]]:
     """A test between sites needs the pooled counts at every time, and must not use estimates of them."""
+    if "weighted" in fit:
+        return None, ["there is no log-rank test between the weighted sites: compare the curves' intervals"]
     if not fit["is_exact"]:
         return None, ["there is no log-rank test between sites, because it needs exact counts at every time: "
                       "compare the curves' intervals"]
@@ -100,14 +148,13 @@ def _counted(times: int, counts: Document, is_exact: bool) -> dict[int, Document
     return dict(rows)
 
 
-def _life_table(grid: Array, counts: Document, estimated: Array, margins: Sequence[float], is_exact: bool
+def _life_table(grid: Array, counts: Document, curve: Array, margins: Array, is_exact: bool
                 ) -> list[Document]:
     """Each row's curve holds until the next row, so a row without a value begins each gap."""
-    rows, has_value = _counted(len(grid), counts, is_exact), np.zeros(len(grid) + 1, bool)
-    for start, end in counts["shown"]:
-        has_value[start:min(end, len(grid))] = True
+    rows, has_value = _counted(len(grid), counts, is_exact), np.append(_flags(counts["shown"], len(grid)),
+                                                                       False)
     last = int(np.flatnonzero(has_value).max(initial=-1)) + 1
-    curve = np.array(estimate(*estimated[:2, :last]))
+    curve = curve[:, :last]
     if last and not is_exact:
         widths = np.hypot(curve[1:] - curve[0], margins[:last])
         curve[1:] = np.clip(curve[0] + [[-1], [1]] * widths, 0, 1)

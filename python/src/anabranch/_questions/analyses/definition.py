@@ -27,6 +27,7 @@ SHARED_COX, EVALUATION = "cox-shared", "evaluation"
 PERMISSIONS = GLM, COX, SHARED_COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, EVALUATION  # that a site opts in to
 FAMILIES = "binomial", "poisson", "gaussian", "gamma"
 BINARY, MULTICLASS, REGRESSION = OBJECTIVES = "binary:logistic", "multi:softprob", "reg:squarederror"
+ATE, ATT, OVERLAP = ESTIMANDS = "ate", "att", "overlap"
 DEFAULT_DEPTH, DEFAULT_BINS = 4, 64
 MAX_TIMES, MAX_CLASSES, MAX_FACTORS = 20_000, 100, 30
 ALIASES = {"features": "terms", "n_estimators": "num_boost_round", "learning_rate": "eta",
@@ -82,7 +83,7 @@ class Analysis:
     def _require_small(self) -> None:
         """Comes before the checks whose work grows with the question."""
         is_new = self.version > 4  # a stored analysis may exceed the later limits
-        for term in self.options.get("terms", ()):
+        for term in [*self.options.get("terms", ()), *(self.propensity or {}).get("terms", ())]:
             if is_new and term.count(":") >= MAX_FACTORS:
                 raise AnabranchError(f"a term multiplies at most {MAX_FACTORS} columns: shorten the one that "
                                      f"begins with {term[:40]!r}")
@@ -135,6 +136,32 @@ class Analysis:
         terms = [term for term in self["terms"] if term.strip() != SITE]
         return dataclasses.replace(self, options=self.options | {"terms": terms}, categories={
             name: values for name, values in self.categories.items() if name != SITE})
+
+    @property
+    def weight_column(self) -> str | None:
+        return weights if isinstance(weights := self.options.get("weights"), str) else None
+
+    @property
+    def propensity(self) -> Document | None:
+        return weights["propensity"] if isinstance(weights := self.options.get("weights"), dict) else None
+
+    @property
+    def balances_sites(self) -> bool:
+        """Whether each site has an intercept of its own in the propensity model."""
+        return SITE in (self.propensity or {}).get("terms", ())
+
+    def propensity_model(self) -> Analysis:
+        """The logistic regression of the treatment, without "@site"."""
+        propensity = self.propensity or {}
+        return dataclasses.replace(self, kind=GLM, options={
+            "family": "binomial", "outcome": propensity["treatment"], "offset": None, "errors": "classical",
+            "terms": [term for term in propensity["terms"] if term != SITE], "cluster": None})
+
+    @property
+    def marginal(self) -> str | None:
+        """The column between whose values a GLM compares its mean prediction."""
+        treatment = self.propensity["treatment"] if self.propensity and self.kind == GLM else None
+        return self.options.get("marginal") or treatment
 
     @property
     def strata(self) -> set[str]:
@@ -206,22 +233,59 @@ class Analysis:
                     count > 1 for name, count in collections.Counter(term).items()
                     if name in self.categories or name == SITE or self.preparation.knots(name)):
                 raise AnabranchError(f"{':'.join(term)} cannot be a term: list its columns separately")
-        for key in "time", "offset", "weights", "entry":
-            if self.options.get(key) in self.categories:
+        for key, column in {"time": self.options.get("time"), **self._auxiliary}.items():
+            if column in self.categories:
                 raise AnabranchError(f"{key} must be a numeric column: remove {self[key]!r} from categories")
         for group in filter(None, [self.options.get("group"), *self.options.get("strata", ())]):
             if group != SITE and len(self.categories.get(group, ())) < 2:
                 raise AnabranchError(f"list at least two groups of {group!r} under categories")
         if (cluster := self.options.get("cluster")) and (
-                cluster in (*used, *self.responses, *self.categories,
-                            *map(self.options.get, ("offset", "weights", "entry")))):
+                cluster in (*used, *self.responses, *self.categories, *self._auxiliary.values(),
+                            *self._of_propensity)):
             raise AnabranchError(f"the cluster column {cluster!r} cannot have a second use")
         self._require_labels()
-        self._require_places(used)
+        self._require_places(used | set(self._of_propensity))
+        if self.propensity:
+            self._require_propensity(self.propensity["treatment"])
+        if self.marginal:
+            self._require_marginal(self.marginal)
+
+    @property
+    def _auxiliary(self) -> dict[str, str | None]:
+        return {"offset": self.options.get("offset"), "weights": self.weight_column,
+                "entry": self.options.get("entry")}
+
+    @property
+    def _of_propensity(self) -> list[str]:
+        return self.propensity_model().columns if self.propensity else []
+
+    def _require_propensity(self, treatment: str) -> None:
+        model = self.propensity_model()
+        if model.has_site or not model.terms:
+            raise AnabranchError(f"in a propensity model, {SITE} can only be a plain term beside others")
+        if self.options["group"] != treatment if "group" in self.options else (treatment,) not in self.terms:
+            place = "the group" if "group" in self.options else "among the terms"
+            raise AnabranchError(f"the weights balance the groups of {treatment!r}, so it must be {place}")
+        for name in set(self.responses) & set(self.preparation.closure(model.columns)):
+            raise AnabranchError(f"the propensity model cannot use {name!r}, which follows the treatment")
+        dataclasses.replace(model, categories={name: values for name, values in self.categories.items()
+                                               if name in model.columns})._require_consistent()
+
+    def _require_marginal(self, name: str) -> None:
+        if name == SITE or (name,) not in self.terms or self.preparation.knots(name):
+            raise AnabranchError(f"marginal is {name!r}, but must be a term that is categorical, or 0 or 1")
+        if self.propensity and name != self.propensity["treatment"]:
+            raise AnabranchError("with propensity weights, the marginal effect is that of the treatment: "
+                                 "remove marginal")
+        sources = set(self.preparation.sources([name]))
+        for other in {*itertools.chain(*self.terms), self["offset"] or name} - {name}:
+            if sources <= set(self.preparation.sources([other])):
+                raise AnabranchError(f"{other!r} cannot stay the same while {name!r} changes, because one is "
+                                     f"derived from the other: use a product such as {name}:age instead")
 
     def _require_places(self, terms: set[str]) -> None:
         """Some columns fit only some keys."""
-        others = {*self.responses, *map(self.options.get, ("offset", "cluster", "weights", "entry"))}
+        others = {*self.responses, self.options.get("cluster"), *self._auxiliary.values()}
         for name in filter(self.preparation.knots, self.columns):
             if name in others or name not in terms or self.kind == BOOSTING:
                 raise AnabranchError(f"the spline {name!r} can only be among the terms of glm or cox")
@@ -299,12 +363,35 @@ def _errors(keys: Keys, default: str = "classical") -> tuple[str, str | None]:
     return errors, cluster
 
 
+def _weights(keys: Keys) -> Document:
+    return _stated(weights=keys.take("weights", _column_or_propensity, None))
+
+
+def _column_or_propensity(value: Any) -> str | Document:
+    if isinstance(value, str):
+        return as_name(value)
+    if not (isinstance(value, Mapping) and list(value) == ["propensity"]
+            and isinstance(value["propensity"], Mapping)):
+        raise ValueError("a column, or a model such as {propensity: {treatment: treated, terms: [age, sex]}}")
+    keys = Keys(value["propensity"], "weights.propensity", "weights.propensity.")
+    found = {"treatment": keys.take("treatment", as_name), "terms": keys.take("terms", as_names),
+             "estimand": keys.take("estimand", one_of(ESTIMANDS), ATE),
+             **_stated(trim=keys.take("trim", number_in(1e-6, 0.25), None))}
+    keys.require_all_used("weights.propensity")
+    if "trim" in found and found["estimand"] == OVERLAP:
+        raise AnabranchError("overlap weights are at most 1, so they need no trim: remove it")
+    return {"propensity": found}
+
+
 def _glm(keys: Keys) -> Document:
     # Classical errors are wrong for sampling and propensity weights.
     errors, cluster = _errors(keys, "robust" if keys.given.get("weights") else "classical")
+    if errors == "classical" and isinstance(keys.given.get("weights"), Mapping):
+        raise AnabranchError("classical errors are wrong for propensity weights: remove errors")
     return {"family": keys.take("family", one_of(FAMILIES)), "outcome": keys.take("outcome", as_name),
             "terms": keys.take("terms", as_names), "offset": keys.take("offset", as_name, None),
-            "errors": errors, "cluster": cluster, **_stated(weights=keys.take("weights", as_name, None))}
+            "errors": errors, "cluster": cluster, **_weights(keys),
+            **_stated(marginal=keys.take("marginal", as_name, None))}
 
 
 def _cox(keys: Keys) -> Document:
@@ -314,9 +401,12 @@ def _cox(keys: Keys) -> Document:
     if options["baseline"] == "shared":
         options |= {"times": keys.take("times", _times),
                     "min_events": keys.take("min_events", number_in(1, 1e6, True), DEFAULT_MIN_CELL)}
-    (errors, cluster), strata = _errors(keys), keys.take("strata", as_names, [])
+    weights, strata = _weights(keys), keys.take("strata", as_names, [])
+    errors, cluster = _errors(keys, "robust" if weights else "classical")
+    if weights and (errors == "classical" or options["baseline"] == "shared"):
+        raise AnabranchError("a weighted Cox model needs baseline: stratified, and no classical errors")
     more = _stated(strata=strata, entry=keys.take("entry", as_name, None),
-                   errors=errors != "classical" and errors, cluster=cluster)
+                   errors=errors != "classical" and errors, cluster=cluster, **weights)
     if more and options["baseline"] == "shared":
         raise AnabranchError(f"{min(more)} needs baseline: stratified")
     # Every stratum lies within one site, so "@site" adds nothing.
@@ -325,7 +415,7 @@ def _cox(keys: Keys) -> Document:
 
 def _kaplan_meier(keys: Keys) -> Document:
     return {"time": keys.take("time", as_name), "event": keys.take("event", as_name),
-            "group": keys.take("group", as_name, None), "times": keys.take("times", _times)}
+            "group": keys.take("group", as_name, None), "times": keys.take("times", _times), **_weights(keys)}
 
 
 def _boosting(keys: Keys) -> Document:
@@ -357,7 +447,8 @@ def _app(keys: Keys) -> Document:
 
 
 def _table_one(keys: Keys) -> Document:
-    return {"columns": keys.take("columns", as_names), "group": keys.take("group", as_name, None)}
+    return {"columns": keys.take("columns", as_names), "group": keys.take("group", as_name, None),
+            **_weights(keys)}
 
 
 _OPTIONS = {GLM: _glm, COX: _cox, KAPLAN_MEIER: _kaplan_meier, BOOSTING: _boosting, TABLE_ONE: _table_one,

@@ -133,12 +133,12 @@ class Design:
         """Checks the site's own rows. views: what the sums of the fit are computed from"""
         own = {tuple(factor for factor in each.factors if factor[0] != SITE) for each in self._regressors}
         self._limits.require_rows(len(own | {()}), own=len(self._rows))
-        for name, values in self._checked(responses):
+        for name, values in self.checked(responses):
             self._limits.require_varied(name, values)
         for view in views:
             for each in view.columns:
                 require_moderate(each.name, each.values(view.rows))
-        self._limits.require_own_design(*views)
+        self._limits.require_own_design(*map(self._with_propensity, views))
         self._limits.require_own_clusters(self._cluster, self._cluster_rows, len(self.names) + 1)
 
     def count(self, responses: Mapping[str, Array], views: Sequence[View]) -> Program[None]:
@@ -148,7 +148,9 @@ class Design:
         sizes, = yield Request("numbers of rows", [counts([len(rows), len(self._cluster_rows)])])
         self.rows, self.clusters = sizes.tolist()
         limits.require_rows(len(self.names) + 1, pooled=self.rows)
-        yield from limits.require_columns(self._checked(responses))
+        yield from limits.require_columns(self.checked(responses))
+        if rows.weighting:
+            yield from rows.weighting.guard.require_spread(rows.weighting.values, self.checked(responses))
         self.require_more_rows(len(self.names) + 1)
         yield from self.require_pooled(*views)
         limits.require_clusters(self._cluster, self._cluster_rows, len(self.names) + 1, self.clusters)
@@ -167,7 +169,13 @@ class Design:
         # The check finds only exact relations, and a logarithm or a ratio would hide one.
         inputs = [column_of(name, self._rows[name]) for name in inputs_of(self._analysis)]
         yield from self._limits.require_design(*(view._replace(terms=[*inputs, *view.terms])
-                                                 for view in views))
+                                                 for view in map(self._with_propensity, views)))
+
+    def _with_propensity(self, view: View) -> View:
+        """The sums of a propensity model can be subtracted from those of this one."""
+        scores = self._rows.weighting and self._rows.weighting.scores
+        others = [each for each in scores.terms if each.name not in self.names] if scores else []
+        return view._replace(terms=[*view.terms, *others])
 
     def require_more_rows(self, coefficients: int) -> None:
         if self.rows <= coefficients:
@@ -206,7 +214,7 @@ class Design:
     def _columns(self) -> Iterator[tuple[str, Array]]:
         return ((each.name, each.values(self._rows)) for each in self._regressors)
 
-    def _checked(self, responses: Mapping[str, Array]) -> Iterator[tuple[str, Array]]:
+    def checked(self, responses: Mapping[str, Array]) -> Iterator[tuple[str, Array]]:
         return itertools.chain(self._columns(), responses.items(), self._references())
 
     def _references(self) -> Iterator[tuple[str, Array]]:
@@ -227,8 +235,8 @@ class Design:
         step = CHUNK_VALUES // (len(self.names) + 1)
         return (slice(start, start + step) for start in range(0, len(self._rows), step))
 
-    def matrix(self, part: slice | Array) -> Array:
-        """The standardized regressors of some rows, after a column of ones."""
-        columns = [(each.values(self._rows, part) - mean) / deviation for each, mean, deviation
+    def matrix(self, part: slice | Array, rows: Rows | None = None) -> Array:
+        """The standardized regressors of some rows, after a column of ones. rows: in place of the site's"""
+        columns = [(each.values(rows or self._rows, part) - mean) / deviation for each, mean, deviation
                    in zip(self._regressors, self.means, self.deviations, strict=True)]
         return np.stack([np.ones(len(columns[0])), *columns]).T

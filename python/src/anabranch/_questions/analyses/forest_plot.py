@@ -50,7 +50,7 @@ def _lines(document: Document) -> Iterator[tuple[str, Document | None]]:
         yield from ((row["site"][:LONGEST_NAME], row) for row in rows)
 
 
-def _ticks(low: float, high: float, is_ratio: bool) -> list[float]:
+def ticks(low: float, high: float, is_ratio: bool) -> list[float]:
     """low, high: on the scale of the coefficients"""
     if is_ratio and high - low > 1.5:
         powers = range(math.floor(low / math.log(10)), math.ceil(high / math.log(10)) + 1)
@@ -94,7 +94,7 @@ def svg(document: Document) -> str:
             parts += [f'<path d="M{x(own[1])} {y}H{x(own[2])}" stroke="{COLOR}" stroke-width="2"/>',
                       f'<circle cx="{x(own[0])}" cy="{y}" r="4" fill="{COLOR}"/>',
                       text(left + AXIS + 15, y, _estimate(own, bool(ratio)))]
-    for tick in _ticks(low, high, bool(ratio)):
+    for tick in ticks(low, high, bool(ratio)):
         parts += [f'<path d="M{x(tick)} {bottom}v5" stroke="#888"/>',
                   text(x(tick), bottom + 15, f"{math.exp(tick) if ratio else tick:.6g}", middle)]
     parts.append(text(left + AXIS / 2, bottom + 35, f"{ratio or 'coefficient'} with its 95% interval",

@@ -13,8 +13,10 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._questions.analyses import marginal
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, Weights, regressors, scales
+from anabranch._questions.analyses.fitted_rows import FittedRows, products
 from anabranch._questions.analyses.newton import (
     Evaluation,
     Singular,
@@ -28,7 +30,7 @@ from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.disclosure.isolation import column_of
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.relations import View
-from anabranch._questions.totals.program import FitError, Program, add_reals
+from anabranch._questions.totals.program import WIDE_BITS, FitError, Program, add_reals
 
 MAX_OFFSET = 60  # whose exponential is within the limit for values
 PERFECT_FIT = 1e-12  # a dispersion below which only rounding errors are left
@@ -111,10 +113,9 @@ class Glm:
     design_class = Design
 
     def __init__(self, analysis: Analysis, rows: Rows, limits: Limits) -> None:
-        if cluster := analysis["cluster"]:
-            order = np.argsort(rows[cluster], kind="stable")
-            rows = Rows({name: values[order] for name, values in rows.columns.items()}, rows.dropped)
-        self._analysis, self._rows = analysis, rows
+        rows = rows.by_cluster(analysis)
+        self._analysis, self._rows, self._limits = analysis, rows, limits
+        marginal.require_own(analysis, rows)
         self.family, self.y = analysis["family"], outcome_of(analysis, rows)
         self.offset = rows[analysis["offset"]] if analysis["offset"] else np.zeros(len(rows))
         if analysis["offset"] and self.family != "gaussian":
@@ -122,7 +123,9 @@ class Glm:
                          "a logarithm to serve as the offset, such as that of the exposure")
         self.weights: Array | None = None  # with the pooled mean 1, so that tolerances suit any scale
         self._mean_weight = self.mean = self._exposure = 1.0
-        if weights := analysis.options.get("weights"):
+        if rows.weighting:
+            self.weights = rows.weighting.values
+        elif weights := analysis.weight_column:
             rows.require(weights, rows[weights] > 0, "positive to serve as the weights")
             self.weights = rows[weights]
         self._clusters = rows[analysis["cluster"]] if analysis["cluster"] else None
@@ -134,7 +137,7 @@ class Glm:
     @property
     def view(self) -> View:
         """What the sums are computed from."""
-        outcome, others = self._analysis["outcome"], map(self._analysis.options.get, ("offset", "weights"))
+        outcome, others = self._analysis["outcome"], (self._analysis["offset"], self._analysis.weight_column)
         return View([*self.design.terms, *(column_of(name, self._rows[name]) for name in others if name)],
                     [column_of(outcome, self._rows[outcome])], np.arange(len(self._rows)))
 
@@ -162,13 +165,51 @@ class Glm:
         unscale[0, 1:] = -design.means / design.deviations * unit
         params = product(unscale, beta)
         params[0] += center
-        return {"names": names, "params": params.tolist(), **self.measures(bread, last, unscale, len(names))}
+        self.fitted = self.at(beta, bread)
+        return {"names": names, "params": params.tolist(), **self.measures(bread, last, unscale, len(names)),
+                **(yield from self._from_influence(self.fitted, unscale, len(names)))}
 
-    def slopes(self, beta: Array, bread: Array, last: Evaluation, intercepts: int) -> Document:
+    def slopes(self, fitted: FittedRows, last: Evaluation, intercepts: int) -> Program[Document]:
         """The result of a fit from which the intercepts were eliminated."""
         names, unscale = self.design.names, np.diag(self._outcome_scale[1] / self.design.deviations)
-        return {"names": names, "params": product(unscale, beta).tolist(), "intercepts": intercepts,
-                **self.measures(bread, last, unscale, len(names) + intercepts)}
+        return {"names": names, "params": product(unscale, fitted.beta).tolist(), "intercepts": intercepts,
+                **self.measures(fitted.bread, last, unscale, len(names) + intercepts),
+                **(yield from self._from_influence(fitted, unscale, len(names) + intercepts))}
+
+    def at(self, beta: Array, bread: Array, intercept: float | None = None) -> FittedRows:
+        def derivatives(eta: Array) -> tuple[Array, Array]:
+            fit, weights = FAMILIES[self.family](self.y, eta), self.weights_of(slice(None))
+            return fit.score * weights, fit.curvature * weights
+
+        return FittedRows(self.design, beta, bread, self.offset, derivatives, intercept)
+
+    def _from_influence(self, fitted: FittedRows, unscale: Array, coefficients: int) -> Program[Document]:
+        """The marginal means, and with a propensity model a covariance that allows for its fit."""
+        if not self._analysis.marginal:
+            return {}
+        scores = self._rows.weighting.scores if self._rows.weighting else None
+        means = yield from marginal.means(self._analysis, self._rows, fitted,
+                                          scores.target if scores else self.weights_of(slice(None)),
+                                          self._outcome_scale)
+        influence, size = means.of_fit + means.of_target, len(means.values)
+        if scores:
+            own = fitted.influence()
+            slopes = np.hstack([means.of_fit, own]) * scores.weight_slopes[:, None]
+            slopes[:, :size] += means.of_target * scores.target_slopes[:, None]
+            influence = np.hstack([influence, own]) + (yield from scores.carried(slopes))
+        half, = yield from add_reals("products of the influences",
+                                     [upper(products(influence, self._clusters))],
+                                     bits=WIDE_BITS)
+        covariance = symmetric(half) * self._small_sample(coefficients)
+        found = {"marginal": {"params": means.values.tolist(),
+                              "covariance": covariance[:size, :size].tolist()}}
+        return found | ({"covariance": product(product(unscale, covariance[size:, size:]),
+                                               unscale.T).tolist()}
+                        if scores else {})
+
+    def _small_sample(self, coefficients: int) -> float:
+        clusters, rows = self.design.clusters, self.design.rows
+        return clusters / (clusters - 1) * (rows - 1) / (rows - coefficients) if clusters else 1.0
 
     def measures(self, bread: Array, last: Evaluation, unscale: Array, coefficients: int) -> Document:
         design, unit, weight = self.design, self._outcome_scale[1], self._mean_weight
@@ -179,9 +220,8 @@ class Glm:
             covariance = (inverse(symmetric(matrices[0])) if matrices else bread) * (
                 dispersion if self._has_dispersion else 1 / weight)
         else:
-            covariance = product(product(bread, symmetric(matrices[0])), bread)
-            if clusters := design.clusters:
-                covariance *= clusters / (clusters - 1) * (design.rows - 1) / residual_df
+            covariance = (product(product(bread, symmetric(matrices[0])), bread)
+                          * self._small_sample(coefficients))
         return {"nobs": design.rows,
                 "covariance": product(product(unscale, covariance), unscale.T).tolist(),
                 "deviance": 2 * last.loss * unit * unit * weight,
@@ -193,6 +233,7 @@ class Glm:
         """Checks the design."""
         yield from self.design.count({self._analysis["outcome"]: self.y}, [self.view])
         self.require_many(self.design.clusters)
+        yield from marginal.require_cells(self._analysis, self._rows, self._limits)
 
     def require_many(self, clusters: int) -> None:
         require_many_clusters(self._analysis, clusters, len(self.design.names) + 1)
@@ -246,7 +287,7 @@ class Glm:
     @functools.cached_property
     def _constant(self) -> float:
         """The sum over the outcome that the log-likelihood needs beside the deviance."""
-        weights = self._rows[name] if (name := self._analysis.options.get("weights")) else None
+        weights = self._rows[name] if (name := self._analysis.weight_column) else None
         if self.family == "gamma":
             return float(np.log(self.y).sum())
         if self.family != "poisson":

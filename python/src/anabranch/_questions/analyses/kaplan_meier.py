@@ -10,7 +10,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import coarse_grid
+from anabranch._questions.analyses import coarse_grid, weighted_curves
 from anabranch._questions.analyses.curve_statistics import log_rank_terms
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.rows import Memory, Rows
@@ -69,16 +69,29 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     if rounded:
         yield from coarse_grid.require_fine(
             grid, fit, functools.partial(_leaving_early, grid, times, observed > 0, group, limits))
+    outweighed = []
+    if rows.weighting:
+        fit["weighted"] = yield from together(
+            weighted_curves.curve(table, slots, events, group == index, rows.weighting)
+            for index, table in enumerate(tables))
+        if outweighed := [name for name, own, found in zip(names, counted, fit["weighted"], strict=True)
+                          if own["shown"] and not found]:
+            fit["notes"].append(f"there is no curve of {listed(outweighed)}{', and no test' * has_test}, "
+                                "because one row outweighs the other events or censored rows: "
+                                f"{rows.weighting.guard.remedy}")
     # A group's observed less expected events and their variance would roughly show its few events.
     if failing := [name for name, each in zip(names, tables, strict=True)
                    if each.counts["rows"] and not each.spread.any()]:
         fit["notes"].append(f"there is no curve of {listed(failing)}{', and no log-rank test' * has_test}, "
                             f"because the number of events would show {limits.rule}: merge groups, or "
                             "choose later times")
-    elif has_test and may_compare.all():
+    elif has_test and may_compare.all() and not outweighed:
+        if rows.weighting:
+            terms = yield from weighted_curves.score_terms(times, events > 0, group, len(names),
+                                                           rows.weighting)
         excess, variance = yield from add_reals("observed less expected events, and their covariance", terms)
         fit["logrank"] = {"excess": excess.tolist(), "variance": variance.tolist()}
-    elif has_test:
+    elif has_test and not outweighed:
         fit["logrank"] = None
     if vague := [name for name, each in zip(names, counted, strict=True)
                  if each["rows"] and not each["shown"] and name not in failing]:

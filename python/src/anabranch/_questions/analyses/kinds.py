@@ -18,6 +18,7 @@ from anabranch._questions.analyses import (
     glm,
     kaplan_meier,
     own_analysis,
+    propensity,
     selection,
     site_intercepts,
     table_one,
@@ -52,8 +53,10 @@ _PROGRAMS = {GLM: site_intercepts.program, COX: cox.program, KAPLAN_MEIER: kapla
 def memory_of(analysis: Analysis) -> Memory:
     """Raises AnabranchError if the analysis exceeds a limit on its size."""
     own = _MEMORY[analysis.kind](with_any_sites(analysis))
+    weights = propensity.memory(with_any_sites(analysis))
     chunk = DERIVED_BYTES * chunk_rows(len(analysis.sources)) * len(analysis.preparation.derived)
-    return Memory(own.per_row + 16 * len(inputs_of(analysis)), own.fixed + chunk)
+    return Memory(own.per_row + weights.per_row + 16 * len(inputs_of(analysis)),
+                  own.fixed + weights.fixed + chunk)
 
 
 def with_any_sites(analysis: Analysis) -> Analysis:
@@ -88,6 +91,7 @@ def require_fit(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze
                            "rows, the minimum for this site to send anything about them (min_rows)",
                            "leave out this site, or the columns that it often lacks")
     selection.require_no_outliers(analysis, rows, limits)
+    propensity.require_own(analysis, rows, limits)
     if analysis.kind not in (APP, TABLE_ONE):  # an app's code runs only once, and a table has no checks
         own = with_any_sites(analysis)
         next(_PROGRAMS[own.kind](own, rows.at_site(own, own.categories.get(SITE, [""])[0]), limits), None)
@@ -100,7 +104,7 @@ def program(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | N
     if SITE in analysis.columns:
         require_room(memory_of(analysis), len(rows), max_memory)
     own = (own_analysis.program(analysis, rows, analyze) if analyze
-           else _PROGRAMS[analysis.kind](analysis, rows, limits))
+           else propensity.weighted(_PROGRAMS[analysis.kind], analysis, rows, limits))
     facts, fit = yield from together([counting, unit_check.with_check(own, analysis, rows, limits)])
     return fit | {"selection": facts} | ({} if analyze else {"dropped": [facts["dropped"], 0]})
 

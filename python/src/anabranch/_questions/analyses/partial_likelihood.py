@@ -32,10 +32,11 @@ class PartialLikelihood:
     """matrix: the regressors after a column of ones. pooled: the events of all sites at each time, if shared
 
     entries: for each row, the number of times before it is at risk
+    weights: of the rows of a stratum. As in R's coxph, tied events enter Efron's sums with their mean weight
     """
 
     def __init__(self, matrix: Array, slots: Array, events: Array, times: int, pooled: Array | None = None,
-                 entries: Array | None = None) -> None:
+                 entries: Array | None = None, weights: Array | None = None) -> None:
         self._x, self._slots, self._events, self._times = matrix, slots, events, times
         self._entries = entries
         own = np.bincount(slots, events, times)
@@ -43,6 +44,9 @@ class PartialLikelihood:
         # A time's logarithms and products are not exact, so sites add them in shares instead of each
         # computing them for the shared state.
         self._share = own / np.maximum(self._ties, 1)
+        self._weights = 1 if weights is None else weights
+        self._tied_weight = 1 if weights is None else np.where(
+            own > 0, np.bincount(slots, events * weights, times) / np.maximum(own, 1), 1)
 
     def terms(self, beta: Array) -> list[Any]:
         """The loss, the score and the information of a stratum."""
@@ -55,23 +59,25 @@ class PartialLikelihood:
         return [self._terms(eta, risk, sets, each) for each in weights]
 
     def score_residuals(self, beta: Array) -> Array:
-        """Of all rows of a stratum."""
+        """Of all rows of a stratum, multiplied by their weights."""
         _, risk, leaving, tied = self._risks(beta)
         at_risk, tied, (_, hazard, tied_hazard, plain, mixed, squared) = self._sets(risk, leaving, tied)
         x, slots, is_event = self._x[:, 1:], self._slots, self._events > 0
-        means = ((at_risk.T * hazard - tied.T * tied_hazard) / np.maximum(self._ties, 1)).T
+        means = ((at_risk.T * hazard - tied.T * tied_hazard)
+                 / (np.maximum(self._ties, 1) * self._tied_weight)).T
         scores = self._exposed((at_risk.T * plain - tied.T * mixed).T)
         scores[is_event] -= (at_risk.T * mixed - tied.T * squared).T[slots[is_event]]
         scores -= x * (self._exposed(hazard) - self._events * tied_hazard[slots])[:, None]
         scores *= risk[:, None]
-        scores[is_event] += x[is_event] - means[slots[is_event]]
+        weights = (self._events * self._weights)[is_event]
+        scores[is_event] += (x[is_event] - means[slots[is_event]]) * weights[:, None]
         return scores
 
     def _risks(self, beta: Array) -> tuple[Array, Array, Array, Array]:
         with np.errstate(all="ignore"):
             eta = self._x[:, 1:] @ beta
             eta -= 0 if self._is_shared else eta.max(initial=-np.inf)
-            risk = np.exp(eta)
+            risk = np.exp(eta) * self._weights
             return eta, risk, self._by_time(risk, self._slots), self._by_time(risk * self._events,
                                                                               self._slots)
 
@@ -80,11 +86,12 @@ class PartialLikelihood:
             if self._entries is not None:
                 leaving[:-1] -= self._by_time(risk, self._entries)[1:]
             at_risk = np.cumsum(leaving[::-1], axis=0, out=leaving[::-1])[::-1]
-            return _RiskSets(at_risk[:, 1:], tied[:, 1:], self._efron(at_risk[:, 0], tied[:, 0]))
+            return _RiskSets(at_risk[:, 1:], tied[:, 1:],
+                             self._efron(at_risk[:, 0], tied[:, 0]) * self._tied_weight)
 
     def _terms(self, eta: Array, risk: Array, sets: _RiskSets, weight: Array | int = 1) -> list[Any]:
         x, events, (at_risk, tied, efron) = self._x[:, 1:], self._events, sets
-        observed = events * np.broadcast_to(weight, self._times)[self._slots]
+        observed = events * self._weights * np.broadcast_to(weight, self._times)[self._slots]
         with np.errstate(all="ignore"):
             logs, hazard, tied_hazard, plain, mixed, squared = efron * weight
             expected = risk * (self._exposed(hazard) - events * tied_hazard[self._slots])

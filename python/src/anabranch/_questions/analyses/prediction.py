@@ -42,8 +42,10 @@ class FittedModel:
                                  f"without {SITE} to predict with one intercept")
         if analysis.kind == GLM:
             plain = {**analysis.options, "cluster": None, "errors": "classical"}
-            plain.pop("weights", None)
-            model = dataclasses.replace(analysis, options=plain)
+            model = dataclasses.replace(analysis, options={
+                key: value for key, value in plain.items() if key not in ("weights", "marginal")})
+            model = dataclasses.replace(model, categories={
+                name: values for name, values in model.categories.items() if name in model.columns})
             return FittedModel(dataclasses.replace(model,
                                                    preparation=model.preparation.for_columns(model.columns)),
                                {"params": fit["params"], **profiles})

@@ -12,7 +12,14 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.tabulation import Lines, lines_of
-from anabranch._questions.analyses import curves, site_effects, table_one_report, versions
+from anabranch._questions.analyses import (
+    curves,
+    marginal_report,
+    site_effects,
+    table_one_report,
+    versions,
+    weighting_report,
+)
 from anabranch._questions.analyses.bins import feature_names
 from anabranch._questions.analyses.boosting import METRICS
 from anabranch._questions.analyses.conditions import with_conditions
@@ -38,8 +45,12 @@ from anabranch.errors import AnabranchError
 RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}
 SCALES = {"binomial": "log-odds", "poisson": "log", "gamma": "log"}  # of the linear predictor
 # The further tables that a result can have, by their keys.
-SECTIONS = {"site_effects": "Effects by site", "heterogeneity": "Tests of heterogeneity between the sites",
-            "proportional_hazards": "Tests of proportional hazards", "flow": "Flow of rows"}
+SECTIONS = {"marginal_effects": "Marginal effects", "site_effects": "Effects by site",
+            "heterogeneity": "Tests of heterogeneity between the sites",
+            "proportional_hazards": "Tests of proportional hazards",
+            "effective_sizes": "Effective sample sizes",
+            "balance": "Balance", "overlap": "Overlap of the propensity scores",
+            "propensity_model": "Propensity model", "flow": "Flow of rows"}
 P_VALUES = "P>|z|", "P>|t|", "pvalue"
 APPROXIMATE_TESTS = ("the tests of proportional hazards of this result are not shown, because release 0.5 "
                      "used an approximation that misses clear violations: submit the analysis again")
@@ -83,7 +94,17 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
         own["notes"] += table_one_report.notes_on_masks(analysis, fit, len(known["sites"]))
     if analysis.kind in (GLM, COX):
         own = _regression(analysis, fit, own, len(known["sites"]))
+    if "weighting" in fit:
+        own = _with_weighting(analysis, fit["weighting"], own)
     return known | {"fit": fit} | own | {"notes": known["notes"] + own.get("notes", [])}
+
+
+def _with_weighting(analysis: Analysis, weighting: Document, own: Document) -> Document:
+    found = weighting_report.report(analysis, weighting)
+    if "model" in weighting:
+        found["propensity_model"] = _coefficients(weighting["model"], RATIOS["binomial"])["table"]
+    return own | found | {"title": f"{own['title']}, weighted", "facts": own["facts"] + found["facts"],
+                          "notes": own.get("notes", []) + found["notes"]}
 
 
 def _without_rows(analysis: Analysis, empty: Sequence[str]) -> str:
@@ -118,7 +139,7 @@ def _regression(analysis: Analysis, fit: Document, own: Document, sites: int) ->
         rows = [dict(zip(("effect", "site"), row.pop("term"), strict=True)) | row
                 for row in table["table"]]
         found |= {"site_effects": rows, "heterogeneity": tests} if rows else {}
-    is_adjusted = analysis.options.get("baseline") == "stratified" or any(
+    is_adjusted = analysis.options.get("baseline") == "stratified" or analysis.balances_sites or any(
         SITE in term and set(term) <= analysis.categories.keys() for term in analysis.terms)
     remedy = "use baseline: stratified" if analysis.kind == COX else f'add "{SITE}" to the terms'
     if "intercepts" in fit:
@@ -136,6 +157,9 @@ def _regression(analysis: Analysis, fit: Document, own: Document, sites: int) ->
     else:
         state = f"no: {remedy}. That moves no coefficient by more than its standard error"
     found["facts"] = [*own["facts"], *[["adjusted for the site", state]] * bool(state)]
+    if "marginal" in fit:
+        found["marginal_effects"] = marginal_report.table(analysis, fit["marginal"], own["df"])
+        found["facts"].append(["marginal effects", marginal_report.method_of(analysis)])
     return with_conditions(model, found) | {"term_tests": site_effects.wald_by_term(model, fit, own["df"])}
 
 
@@ -240,12 +264,14 @@ def _rows(fit: Document) -> list[list[Any]]:
 
 def _errors(analysis: Analysis, fit: Document) -> str:
     clusters = f" ({fit['clusters']:,} clusters of {analysis['cluster']})" if fit.get("clusters") else ""
-    return str(analysis["errors"]) + clusters
+    model = ", allowing for the propensity model" if analysis.propensity else ""
+    return f"{analysis['errors']}{clusters}{model}"
 
 
 def _glm(analysis: Analysis, fit: Document) -> Document:
-    weights, errors = analysis.options.get("weights"), _errors(analysis, fit)
-    llf = None if weights and analysis["family"] == "gamma" else _log_likelihood(analysis["family"], fit)
+    weights, errors = analysis.weight_column, _errors(analysis, fit)
+    has_likelihood = not (analysis.propensity or weights and analysis["family"] == "gamma")
+    llf = None if not has_likelihood else _log_likelihood(analysis["family"], fit)
     aic = None if llf is None else 2 * (estimated(fit) - llf)
     df = _df(analysis, fit)
     tests = [["tests and intervals", f"t with {df:,} degrees of freedom"]] if df else []
@@ -255,8 +281,8 @@ def _glm(analysis: Analysis, fit: Document) -> Document:
     offset = [["offset", analysis["offset"] + scale]] if analysis["offset"] else []
     return {**_coefficients(fit, RATIOS.get(analysis["family"]), df), "llf": llf, "aic": aic,
             "title": f"{analysis['family'].capitalize()} regression of {analysis.modeled}",
-            "facts": [*_rows(fit), ["standard errors", errors], *tests, ["deviance", fit["deviance"]],
-                      ["log-likelihood", llf], ["AIC", aic], *offset]}
+            "facts": [*_rows(fit), ["standard errors", errors], *tests, *([] if analysis.propensity else [
+                ["deviance", fit["deviance"]], ["log-likelihood", llf], ["AIC", aic]]), *offset]}
 
 
 def _log_likelihood(family: str, fit: Document) -> float | None:
@@ -290,13 +316,16 @@ def _cox(analysis: Analysis, fit: Document) -> Document:
         facts.append(["tests of proportional hazards", f"on the scale t / (t + {fit['time_scale']:.6g})"])
     elif "hazards" in fit:
         notes.append(APPROXIMATE_TESTS)
+    elif "weights" in analysis.options:
+        facts.append(["tests of proportional hazards", "none, because they need unweighted rows"])
     elif "cluster" in analysis.options:
         facts.append(["tests of proportional hazards", "none, because they need independent rows"])
-    return {**_coefficients(fit, "hazard ratio"), **tests, "llf": fit["llf"],
-            "aic": 2 * (len(fit["names"]) - fit["llf"]),
+    llf = None if "weights" in analysis.options else fit["llf"]
+    return {**_coefficients(fit, "hazard ratio"), **tests, "llf": llf,
+            "aic": None if llf is None else 2 * (len(fit["names"]) - llf),
             "title": f"Cox regression of {analysis.modeled} by {analysis['time']}",
             "facts": [*_rows(fit), ["events", fit["events"]], ["baseline", baseline],
-                      ["partial log-likelihood", fit["llf"]], *facts], "notes": notes}
+                      *[["partial log-likelihood", llf]] * (llf is not None), *facts], "notes": notes}
 
 
 def _merged_times(analysis: Analysis, fit: Document) -> tuple[list[list[Any]], list[str]]:

@@ -16,7 +16,7 @@ from anabranch._base.optional import optional
 from anabranch._base.printable import printable
 from anabranch._base.tabulation import aligned, lines_of, write_csv
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import forest_plot, model_tests
+from anabranch._questions.analyses import forest_plot, model_tests, plots
 from anabranch._questions.analyses.bins import feature_names
 from anabranch._questions.analyses.curve_statistics import median
 from anabranch._questions.analyses.definition import (
@@ -80,6 +80,36 @@ class AnalysisResult:
     def flow(self) -> Any:
         """With `where`, a pandas DataFrame of the rows that each criterion excludes; otherwise None."""
         return self._section("flow")
+
+    @property
+    def effective_sizes(self) -> Any:
+        """With weights, a pandas DataFrame with the effective sample size of each group; otherwise None."""
+        return self._section("effective_sizes")
+
+    @property
+    def balance(self) -> Any:
+        """With propensity weights, a pandas DataFrame that compares the arms before and after weighting."""
+        return self._section("balance")
+
+    @property
+    def overlap(self) -> Any:
+        """With propensity weights, a pandas DataFrame with the histogram of each arm's scores."""
+        return self._section("overlap")
+
+    @property
+    def propensity_model(self) -> Any:
+        """With propensity weights, a pandas DataFrame with the coefficients of their model."""
+        return self._section("propensity_model")
+
+    def save_plots(self, folder: str | os.PathLike[str]) -> None:
+        """Writes those of forest.svg, curves.svg, balance.svg and overlap.svg that the result has.
+
+        Args:
+            folder: Where to create or replace the files. It is created if it is missing.
+        """
+        pathlib.Path(folder).mkdir(parents=True, exist_ok=True)
+        for name, svg in plots.of(self._document).items():
+            pathlib.Path(folder, f"{name}.svg").write_text(svg, "utf-8")
 
     def _section(self, name: str) -> Any:
         return optional("pandas",
@@ -173,6 +203,11 @@ class RegressionResult(AnalysisResult):
         """Returns the covariance matrix of the coefficients, as a pandas DataFrame."""
         names = self._fit["names"]
         return optional("pandas", "tables").DataFrame(self._fit["covariance"], names, names)
+
+    @property
+    def marginal_effects(self) -> Any:
+        """With `marginal` or propensity weights, a GLM's adjusted risks or means and their contrasts."""
+        return self._section("marginal_effects")
 
     @property
     def site_effects(self) -> Any:

@@ -14,6 +14,7 @@ import numpy as np
 from anabranch._base.shareable import ShareableError
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import COX, GLM, Analysis
+from anabranch._questions.analyses.weighting import Weighting
 from anabranch._questions.disclosure import row_sets
 from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.cohort import Chosen
@@ -56,6 +57,7 @@ class Rows:
     sets: tuple[int, int] | None = None
     memory: AnsweredRows = dataclasses.field(default_factory=AnsweredRows)
     chosen: Mapping[str, Chosen] = dataclasses.field(default_factory=dict)
+    weighting: Weighting | None = None
 
     def __len__(self) -> int:
         return len(next(iter(self.columns.values())))
@@ -75,6 +77,13 @@ class Rows:
             return self
         index = analysis.categories[SITE].index(site) if len(self) else 0
         return dataclasses.replace(self, columns=self.columns | {SITE: np.full(len(self), float(index))})
+
+    def by_cluster(self, analysis: Analysis) -> Rows:
+        """Puts the rows of each cluster next to each other. Weighted rows are in that order already."""
+        if not (cluster := analysis.options.get("cluster")) or self.weighting:
+            return self
+        order = np.argsort(self[cluster], kind="stable")
+        return dataclasses.replace(self, columns={name: each[order] for name, each in self.columns.items()})
 
     def digest(self) -> str:
         content = hashlib.sha256("".join([str(self.dropped), *map(" {}".format, self.excluded)]).encode())
@@ -96,13 +105,15 @@ class Rows:
 def inputs_of(analysis: Analysis) -> list[str]:
     """The numbers that a regression's columns are computed from. They count in the check of its design."""
     derived, columns = analysis.preparation.derived, analysis.columns
-    found, known = list(columns) if analysis.kind in (GLM, COX) else [], set(columns)
+    modeled = (columns if analysis.kind in (GLM, COX)
+               else analysis.propensity_model().columns if analysis.propensity else [])
+    found, known = list(modeled), set(columns)
     for name in found:  # which grows
         if (own := derived.get(name)) and not own.labels:
             new = [each.name for each in own.inputs if each.form == NUMBER and each.name not in known]
             found += new
             known.update(new)
-    return found[len(columns):]
+    return found[len(modeled):]
 
 
 def read_rows(source: Any, analysis: Analysis, names: Sequence[str], required: Collection[str],

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 import numpy as np
 
 from anabranch._base.documents import Document
-from anabranch._questions.analyses.definition import BOOSTING, TABLE_ONE, Analysis
+from anabranch._questions.analyses.definition import BOOSTING, GLM, TABLE_ONE, Analysis
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.disclosure import cohort, row_sets
 from anabranch._questions.disclosure.cohort import Cohort, Groups, Selection
@@ -25,13 +25,14 @@ from anabranch._tables.tables import CHUNK_CELLS
 def required_of(analysis: Analysis) -> list[str]:
     """Trees need only the outcome, and Table 1 its group. Other analyses drop every incomplete row."""
     if analysis.kind == TABLE_ONE:
-        return list(filter(None, [analysis["group"]]))
+        weighing = analysis.propensity_model().columns if analysis.propensity else [analysis.weight_column]
+        return list(dict.fromkeys(filter(None, [analysis["group"], *weighing])))
     return analysis.responses if analysis.kind == BOOSTING else analysis.columns
 
 
 def require_no_outliers(analysis: Analysis, rows: Rows, limits: Limits) -> None:
     for name in analysis.columns if limits.pooled > 1 else ():
-        is_weight = name == analysis.options.get("weights")
+        is_weight = name == analysis.weight_column and analysis.kind == GLM  # the others use `heavy_rows`
         if (is_weight or has_pole(analysis.preparation, name)) and name not in analysis.categories:
             outliers = Outliers(limits.pooled)
             for start in range(0, len(rows), CHUNK_CELLS):
@@ -42,7 +43,8 @@ def require_no_outliers(analysis: Analysis, rows: Rows, limits: Limits) -> None:
 
 def cohort_of(analysis: Analysis, rows: Rows) -> Cohort:
     required = [name for name in required_of(analysis) if name != SITE]
-    complete = "" if not required else f"{required[0]} is known" if analysis.kind == TABLE_ONE else COMPLETE
+    complete = ("" if not required else COMPLETE if analysis.kind != TABLE_ONE or required[1:]
+                else f"{required[0]} is known")
     eligible, kept = rows.sets or ((1 << len(rows) + rows.dropped) - 1, (1 << len(rows)) - 1)
     return Cohort(analysis.preparation, [_has_value(analysis, name) for name in required],
                   Flow(rows.excluded, rows.listed, rows.dropped, complete), eligible, kept, rows.memory)

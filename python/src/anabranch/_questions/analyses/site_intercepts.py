@@ -39,7 +39,7 @@ def without_intercepts(fit: Document) -> str:
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
     if analysis.only_adjusts:
         return _adjusted(analysis, rows, limits)
-    if analysis.has_site or len(limits.seat.sites) < 2:
+    if analysis.has_site or analysis.balances_sites or len(limits.seat.sites) < 2:
         return Glm(analysis, rows, limits).fit()
     return _with_comparison(Glm(analysis, rows, limits), limits)
 
@@ -56,11 +56,7 @@ def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Documen
         if not (has_one_outcome or objects):
             return (yield from whole.fit())
         cause = ONE_OUTCOME if has_one_outcome else SMALL_GROUP
-    _, refusal = yield from together([model.count(), own.tests()])
-    yield from own.count(refusal)
-    yield from model.standardize(own.weights(), [own.rows])
-    yield from model.scale_weights()
-    return (yield from own.solve()) | {"no_intercepts": cause}
+    return (yield from own.fit()) | {"no_intercepts": cause}
 
 
 def _with_comparison(model: Glm, limits: Limits) -> Program[Document]:
@@ -101,6 +97,15 @@ class OwnIntercept:
         self.rows = np.arange(len(y) * bool(is_finite))
         self._view = model.view._replace(rows=self.rows, within_sites=True)
 
+    def fit(self) -> Program[Document]:
+        model = self._model
+        first: list[Program[Any]] = [model.count(), self.tests()]
+        _, refusal = yield from together(first)
+        yield from self.count(refusal)
+        yield from model.standardize(self.weights(), [self.rows])
+        yield from model.scale_weights()
+        return (yield from self.solve())
+
     def tests(self) -> Program[RefusalError | None]:
         """The first checks of the sums within sites. They show no value, so they can run beside others."""
         def refusal_of(check: Program[None]) -> Program[RefusalError | None]:
@@ -138,9 +143,18 @@ class OwnIntercept:
 
     def solve(self) -> Program[Document]:
         design = self._model.design
-        found = yield from newton(self._evaluate, np.zeros(len(design.names)), design.names,
-                                  "constant within each site", design.rows * self._scale())
-        return self._model.slopes(*found, self._sites)
+        beta, bread, last = yield from newton(self._evaluate, np.zeros(len(design.names)), design.names,
+                                              "constant within each site", design.rows * self._scale())
+        self.fitted = self._model.at(beta, bread, self._intercept(beta))
+        return (yield from self._model.slopes(self.fitted, last, self._sites))
+
+    def _intercept(self, beta: Array) -> float:
+        model = self._model
+        if not self.rows.size:
+            return math.inf if model.y.any() else -math.inf
+        with np.errstate(all="ignore"):
+            return self._best(model.offset + np.concatenate([model.design.matrix(part)[:, 1:] @ beta
+                                                             for part in model.design.chunks()]))
 
     def _scale(self) -> float:
         """About the information that a row has."""

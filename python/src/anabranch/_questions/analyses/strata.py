@@ -14,6 +14,7 @@ from anabranch._base.vectors import Array
 from anabranch._questions.analyses.concordance import pairs
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, Regressor
+from anabranch._questions.analyses.fitted_rows import products
 from anabranch._questions.analyses.newton import Evaluation, product, symmetric, upper
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood, add_up
 from anabranch._questions.analyses.proportional_hazards import score_tests
@@ -42,6 +43,7 @@ class Strata:
         if name:
             rows.require(name, rows[name] < times,
                          f"less than {analysis['time']!r} in each row: exclude rows without follow-up")
+        self.weights = rows.weighting.values / rows.weighting.mean if rows.weighting else None
         keys = np.zeros(len(rows))
         for name in analysis.options.get("strata", ()):
             keys = keys * len(analysis.categories[name]) + rows[name]
@@ -78,7 +80,7 @@ class Strata:
             self._grids.append(grid)
             self._likelihoods.append(PartialLikelihood(
                 self._matrix[part], np.searchsorted(grid, self._times[part]), self._events[part], len(grid),
-                entries=entries))
+                entries=entries, weights=None if self.weights is None else self.weights[part]))
 
     def evaluate(self, beta: Array) -> Program[Evaluation]:
         terms = zip(*(each.terms(beta) for each in self._likelihoods), strict=True)
@@ -87,21 +89,22 @@ class Strata:
     def diagnostics(self, beta: Array, covariance: Array, events: int) -> Program[tuple[Document, Array]]:
         """Returns the tests of the fit, and the covariance that the analysis asks for."""
         errors, cluster = map(self._analysis.options.get, ("errors", "cluster"))
+        weighting = self._rows.weighting
         counted, scores = np.zeros(3), np.zeros((len(self._times) * bool(errors), len(beta)))
         risks = product(self._matrix[:, 1:], beta)  # equal rows must get equal bits
         for part, likelihood in zip(self._members, self._likelihoods, strict=True):
-            counted += pairs(self._times[part], self._events[part] > 0, risks[part],
-                             None if self._entries is None else self._entries[part])
+            if not weighting:
+                counted += pairs(self._times[part], self._events[part] > 0, risks[part],
+                                 None if self._entries is None else self._entries[part])
             if errors:
                 scores[part] = likelihood.score_residuals(beta)
-        if cluster:
-            names, places = np.unique(self._rows[cluster], return_inverse=True)
-            scores = np.stack([np.bincount(places, each, len(names)) for each in scores.T], axis=1)
-        products = [upper(scores.T @ scores)] if errors else []
-        found = {} if cluster else (yield from score_tests(
+        if weighting:
+            scores += yield from weighting.correction(scores)
+        own = [upper(products(scores, self._rows[cluster] if cluster else None))] if errors else []
+        found = {} if cluster or weighting else (yield from score_tests(
             self._analysis, list(zip(self._likelihoods, self._grids, strict=True)),
             self._times[self._events > 0], beta, events))
-        pooled, *meat = yield from add_reals("concordant pairs and products of scores", [counted, *products],
+        pooled, *meat = yield from add_reals("concordant pairs and products of scores", [counted, *own],
                                              beta, WIDE_BITS)
         return ({"pairs": [int(each) for each in pooled]} | found,
                 product(product(covariance, symmetric(meat[0])), covariance) if meat else covariance)

@@ -10,6 +10,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._questions.analyses import weighted_summaries
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.disclosure import order_statistics, summaries
@@ -48,6 +49,11 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
         parts = rows.chosen[name].parts
         if not parts:
             return {}
+        if rows.weighting:
+            found = yield from weighted_summaries.column(
+                rows[name], [np.isin(group, part) for part in parts], len(analysis.categories.get(name, ())),
+                rows.weighting, QUARTILES, cuts)
+            return found and _weighted(found, parts, size)
         cells = [own[~np.isnan(own)] for own in (rows[name][np.isin(group, part)] for part in parts)]
         if categories := analysis.categories.get(name):
             return (yield from _categorical(cells, len(categories), parts, size, limits))
@@ -63,6 +69,23 @@ def _by_group[T](found: Sequence[T], parts: Parts, size: int) -> list[T | None]:
     """Groups that are merged for a column only add to the numbers of all rows."""
     alone = {part[0]: own for part, own in zip(parts, found, strict=False) if not part[1:]}
     return [*map(alone.get, range(size)), found[-1]]
+
+
+def _weighted(found: Document, parts: Parts, size: int) -> Document:
+    """In the form of an unweighted column. "present" still counts rows, and "totals" has their weights."""
+    own = {"present": found["present"]}
+    if "parts" not in found:
+        own |= {"moments": [[count, *each] for count, each in zip(found["present"], found["weighted"],
+                                                                  strict=True)],
+                "quartiles": found["quantiles"]}
+        return {key: _by_group(each, parts, size) for key, each in own.items()}
+    alone = {part[0]: place for place, part in enumerate(found["parts"]) if not part[1:]}
+    merged = [index for part in found["parts"] if part[1:] for index in part]
+    own |= {"counts": [[each[alone[index]] if index in alone else None
+                        for index in range(len(alone) + len(merged))] for each in found["weighted"]],
+            "together": [each[-1] * bool(merged) for each in found["weighted"]],
+            "totals": list(map(math.fsum, found["weighted"]))}
+    return {key: _by_group(each, parts, size) for key, each in own.items()} | {"merged": merged}
 
 
 def _categorical(cells: Sequence[Array], categories: int, parts: Parts, size: int, limits: Limits
@@ -93,17 +116,19 @@ def _notes(rows: Rows, columns: Document, limits: Limits) -> list[str]:
         return not column or None in column["present"] or any(
             count and mean is None for count, mean, _ in column.get("moments", ()))
 
+    rule = limits.rule + ", or one row with most of the weight" * bool(rows.weighting)
     notes = {
         f"{further_text(limits, 'values')}, in each group that needed it, and count as missing, because {{}} "
         "would otherwise show a few rows as a difference. The numbers are exact for the other values":
             [name for name in columns if rows.chosen[name].has_further],
-        f"some numbers of {{}} are suppressed, and there is no test, because they would show {limits.rule}":
+        f"some numbers of {{}} are suppressed, and there is no test, because they would show {rule}":
             [name for name, column in columns.items() if is_absent(column)],
-        f"some quartiles of {{}} are suppressed, because each needs {limits.pooled} values on both sides":
+        f"some quartiles of {{}} are suppressed, because each needs {limits.pooled} values on both sides"
+        + ", whichever rows have the largest weights" * bool(rows.weighting):
             [name for name, column in columns.items()
              if any(moments and moments[1] is not None and None in own for moments, own
                     in zip(column.get("moments", ()), column.get("quartiles", ()), strict=True))],
-        f"categories of {{}} are merged, and there is no test, because a count would show {limits.rule}":
+        f"categories of {{}} are merged, and there is no test, because a count would show {rule}":
             [name for name, column in columns.items() if column.get("merged")],
         "there is no p-value for {}, because its expected counts are below the limits. Such a table is shown "
         "only if a count is unusually high, so a test would reject too often: merge rare categories":

@@ -33,7 +33,11 @@ def report(analysis: Analysis, fit: Document) -> Document:
     titles = [*(f"{analysis['group']} = {each}" for each in groups), ALL]
     sizes = [*fit["sizes"][:len(groups)], fit["nobs"]]
     table: list[Document] = [{"variable": "rows", **dict(zip(titles, map(str, sizes), strict=True))}]
-    values, sparse, exact, marks = {}, [], [], [_changes(fit, {}, False)]
+    if weighted := fit.get("weighting", {}).get("groups"):
+        totals = [each["weights"] for each in weighted]
+        table.append({"variable": "sum of weights", **dict(zip(
+            titles, map(_count, [*totals[:len(groups)], math.fsum(totals)]), strict=True))})
+    values, sparse, exact, marks = {}, [], [], [_changes(fit, {}, False)] * len(table)
     for name, stored in fit["columns"].items():
         column = _with_all(stored) if analysis.version < 6 else stored
 
@@ -43,18 +47,22 @@ def report(analysis: Analysis, fit: Document) -> Document:
         known, tests = entries("present"), NO_TESTS
         is_whole = None not in known and not column.get("merged")  # or else a test would have other counts
         if name in analysis.categories:
-            if is_whole and groups:
+            if is_whole and groups and weighted:
+                tests = NO_TESTS | {"smd": _smd_of_counts(np.array(column["counts"][:-1]))}
+            elif is_whole and groups:
                 tests, is_sparse = _of_counts(np.array(column["counts"][:-1]), analysis.version)
                 if column.get("is_selective"):
                     tests, is_sparse = NO_TESTS | {"smd": tests["smd"]}, False
                 sparse += [name] * is_sparse
                 exact += [name] * (tests["statistic"] is None and tests["pvalue"] is not None)
             numbers, lines = _categorical(name, analysis.categories[name], column.get("merged", []),
-                                          entries("counts"), entries("together"), known)
+                                          entries("counts"), entries("together"),
+                                          entries("totals") if weighted else known)
         else:
             if is_whole and groups and not any(count and mean is None
                                                for count, mean, _ in column["moments"]):
                 tests = _of_moments([each for each in column["moments"][:-1] if each[0] > 1])
+                tests = NO_TESTS | {"smd": tests["smd"]} if weighted else tests
             numbers = [dict(zip(("count", "mean", "std", "25%", "50%", "75%"),
                                 [*moments, *quartiles] if moments else [None] * 6, strict=True))
                        for moments, quartiles in zip(entries("moments"), entries("quartiles"), strict=True)]
@@ -63,7 +71,7 @@ def report(analysis: Analysis, fit: Document) -> Document:
         if any(each != 0 for each in missing):
             lines.append((f"{name}, missing", list(map(_share, missing, sizes, strict=True))))
         compared = {"SMD": "" if tests["smd"] is None
-                    else f"{tests['smd']:.3f}", "p": p_text(tests["pvalue"])}
+                    else f"{tests['smd']:.3f}", **({} if weighted else {"p": p_text(tests["pvalue"])})}
         table += [{"variable": label, **dict(zip(titles, cells, strict=True)),
                    **(compared if groups and not at else {})}
                   for at, (label, cells) in enumerate(lines)]
@@ -74,12 +82,15 @@ def report(analysis: Analysis, fit: Document) -> Document:
             values[name]["categories"] = analysis.categories[name]
         if changes := _changes(fit, stored, "moments" in stored):
             values[name]["approximate"] = changes
-    blank = dict.fromkeys(["variable", *titles, *["SMD", "p"] * bool(groups)], "")
+    blank = dict.fromkeys(["variable", *titles, *["SMD", "p"][:1 if weighted else 2] * bool(groups)], "")
     if any(marks):  # an exported table is read without the warnings
         table = [row | {"approximate": mark} for row, mark in zip(table, marks, strict=True)]
     facts = [["rows", fit["nobs"]], *([["rows without a group", shown(fit["dropped"][0])],
                                        ["tests", "Pearson's chi-squared, and Welch's test of means"]]
                                       * bool(groups))]
+    if weighted:
+        facts = [facts[0], *[["incomplete rows dropped", shown(fit["dropped"][0])]],
+                 ["tests", "none, because they would take the weights for rows"]]
     facts += [["Fisher's exact test", listed(exact)]] if exact else []
     return {"title": "Table 1" + f" by {analysis['group']}" * bool(groups), "facts": facts, "values": values,
             "table": [blank | row for row in table],
@@ -132,10 +143,15 @@ def _has_few(column: Document) -> bool:
     return "moments" in column and any(0 < count < DEFAULT_MIN_CELL for count in column["present"])
 
 
-def _share(count: int | None, whole: int | None) -> str:
+def _count(count: float) -> str:
+    """A sum of weights is a float."""
+    return str(count) if isinstance(count, int) else f"{count:.1f}" if 1 <= count < 1e12 else f"{count:.3g}"
+
+
+def _share(count: float | None, whole: float | None) -> str:
     if count is None:
         return SUPPRESSED
-    return f"{count} ({100 * count / whole:.1f})" if whole else "0"
+    return f"{_count(count)} ({100 * count / whole:.1f})" if whole else "0"
 
 
 def _numeric_lines(name: str, numbers: Sequence[Document], version: int
@@ -171,9 +187,7 @@ def _of_counts(counts: Array, version: int) -> tuple[Document, bool]:
         return NO_TESTS, False
     expected = np.outer(counts.sum(axis=1), counts.sum(axis=0)) / counts.sum()
     statistic = float((np.square(counts - expected) / expected).sum())
-    shares = counts / counts.sum(axis=1, keepdims=True)
-    found: Document = {"smd": _mean([_distance(*pair) for pair in itertools.combinations(shares, 2)]),
-                       "statistic": statistic,
+    found: Document = {"smd": _smd_of_counts(counts), "statistic": statistic,
                        "pvalue": chi2_tail(statistic, (len(counts) - 1) * (len(counts.T) - 1))}
     is_small = expected < FEWEST_EXPECTED
     if version < 5:  # a stored result keeps its numbers
@@ -182,6 +196,12 @@ def _of_counts(counts: Array, version: int) -> tuple[Document, bool]:
         return found, False
     pvalue = _fisher(counts) if counts.shape == (2, 2) else None
     return found | {"statistic": None, "pvalue": pvalue}, pvalue is None
+
+
+def _smd_of_counts(counts: Array) -> float | None:
+    counts = counts[counts.any(axis=1)]
+    return _mean([_distance(*pair)
+                  for pair in itertools.combinations(counts / counts.sum(axis=1, keepdims=True), 2)])
 
 
 def _fisher(counts: Array) -> float:

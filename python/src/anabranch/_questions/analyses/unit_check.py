@@ -87,7 +87,7 @@ def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limit
 
     check = compare()  # which runs only once
     # The pooled tests of a design can take more sums, and the fit that follows is short.
-    is_regression = analysis.kind in (GLM, COX) and analysis.version > 5
+    is_regression = (analysis.kind in (GLM, COX) or "weights" in analysis.options) and analysis.version > 5
     if has_gaps and analysis.kind == TABLE_ONE:
         fit: Document = (yield from together([program, check]))[0]
         return fit

@@ -71,7 +71,7 @@ class CountedDesign(Design):
         """Returns the further counts, of which there are `more`."""
         inputs = [column_of(name, self._rows[name]) for name in inputs_of(self._analysis)]
         views = [view._replace(terms=[*inputs, *view.terms]) for view in views]
-        cells = 2 * (responses + sum(1 for _ in self._checked({})))
+        cells = 2 * (responses + sum(1 for _ in self.checked({})))
         sizes, _, *found, total = yield Request("numbers of rows", [
             *(counts(np.zeros(size)) for size in (3, cells, more) if size), levels(views)])
         self.rows, *self.dropped = sizes.tolist()

@@ -35,6 +35,35 @@ function addSurvival(plots, id, { table, analysis, title }) {
   addDownload(figure.select(".caption"), "the curves", `run-${id}-result.csv`, () => csvOf(table));
 }
 
+const SMDS = ["SMD", "weighted SMD"], BALANCED = 0.1;
+
+function addBalance(plots, id, balance) {
+  const rows = d3.sort(balance.filter(row => SMDS.every(key => row[key] !== null)), row => Math.abs(row.SMD));
+  if (!rows.length) return;
+  addFigure(plots, "Balance before and after weighting", `run-${id}-balance`, (svg, width) => {
+    const most = d3.max(rows, row => d3.max(SMDS, key => Math.abs(row[key])));
+    const x = d3.scaleLinear().domain([0, Math.max(BALANCED, most)]).nice(), y = d3.scaleBand().domain(rows.map(row => row.variable));
+    const height = PLOT.top + PLOT.bottom + LINE_HEIGHT * rows.length;
+    const plot = addAxes(svg, width, { x, y, height, xLabel: "absolute standardized mean difference" });
+    addRule(plot, x(BALANCED), PLOT.top, x(BALANCED), height - PLOT.bottom, RULE);
+    SMDS.forEach((key, index) => plot.append("g").attr("fill", color(index)).selectAll("circle").data(rows).join("circle")
+      .attr("cx", row => x(Math.abs(row[key]))).attr("cy", row => y(row.variable) + y.bandwidth() / 2).attr("r", 4));
+    return addLegend(svg, width, height, ["without weights", "with weights"]);
+  }).attr("class", "large");
+}
+
+function addOverlap(plots, id, overlap) {
+  const groups = d3.groups(overlap, row => row.group).map(([name, bins]) => [name, bins.flatMap(bin =>
+    [bin.from, bin.to].map(score => [score, bin.rows / d3.sum(bins, each => each.rows) / (bin.to - bin.from)]))]);
+  addFigure(plots, "Overlap of the propensity scores", `run-${id}-overlap`, (svg, width) => {
+    const x = d3.scaleLinear(), y = d3.scaleLinear().domain([0, d3.max(groups.flatMap(([, points]) => points), point => point[1])]).nice();
+    const plot = addAxes(svg, width, { x, y, xLabel: "propensity score", yLabel: "density" });
+    groups.forEach(([, points], index) => styleLine(plot.append("path"), index).attr("fill", color(index)).attr("fill-opacity", 0.2)
+      .attr("d", d3.line(point => x(point[0]), point => y(point[1]))([[0, 0], ...points, [1, 0]])));
+    return addLegend(svg, width, PLOT.height, groups.map(([name]) => name));
+  }).attr("class", "large");
+}
+
 function addLosses(plots, id, losses) {
   addFigure(plots, "Pooled loss on the held-out rows", `run-${id}-losses`, (svg, width) => {
     const x = wholeScale([1, Math.max(2, losses.length)]), y = d3.scaleLinear().domain(d3.extent(losses)).nice();
@@ -90,6 +119,8 @@ function addAnalysis(section, run) {
   const plots = section.append("div").attr("class", "plots");
   if (kind === "kaplan-meier") addSurvival(plots, run.id, result);
   if (["glm", "cox"].includes(kind)) addForest(plots, run.id, result);
+  if (result.balance) addBalance(plots, run.id, result.balance);
+  if (result.overlap?.length) addOverlap(plots, run.id, result.overlap);
   if (result.fit.losses?.length) addLosses(plots, run.id, result.fit.losses);
 
   const caption = addTable(section, MAIN_TABLES.get(kind) ?? "Values", kind === "kaplan-meier" ? medians(result) : result.overview ?? result.table);

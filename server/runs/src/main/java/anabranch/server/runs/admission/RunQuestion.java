@@ -100,7 +100,8 @@ final class RunQuestion {
       for (Map.Entry<String, JsonNode> key : DESCRIPTION.get("keys").properties()) {
         JsonNode form = key.getValue().get("columns");
         if (form != null) {
-          addColumns(columns, form.asText().equals("products"), model.path(key.getKey()));
+          JsonNode names = model.at("/" + key.getKey().replace('.', '/'));
+          addColumns(columns, form.asText().equals("products"), names);
         }
       }
       asked.set("columns", tableColumns(columns, model));
@@ -128,7 +129,7 @@ final class RunQuestion {
     if (names.isTextual()) {
       Stream.of(isTerm ? names.asText().split(":") : new String[] {names.asText()})
           .forEach(name -> columns.add(name.strip()));
-    } else {
+    } else if (names.isArray()) {
       names.forEach(name -> addColumns(columns, isTerm, name));
     }
   }

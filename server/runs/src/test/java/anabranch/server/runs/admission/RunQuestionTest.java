@@ -69,6 +69,15 @@ class RunQuestionTest {
   }
 
   @Test
+  void columnsIncludeThoseOfAPropensityModel() throws IOException {
+    Map<String, Object> model =
+        Map.of("treatment", "t", "terms", List.of("age:hiv"), "estimand", "ate");
+    JsonNode asked = analysis(Map.of("outcome", "y", "weights", Map.of("propensity", model)));
+
+    assertThat(asked.get("columns")).hasToString("[\"y\",\"t\",\"age\",\"hiv\"]");
+  }
+
+  @Test
   void longModelIsAbridgedAndKeepsItsColumns() throws IOException {
     List<String> terms = IntStream.range(0, 999).mapToObj(index -> "column " + index).toList();
     JsonNode asked =
