@@ -137,7 +137,7 @@ def _statistics(query: Query) -> Iterator[str]:
 
 
 def _lines(fields: Mapping[str, Any]) -> Iterator[str]:
-    for key, value in fields.items():
+    for key, value in question_keys.flattened(fields).items():
         if value is not None and value != ():
             values = value if isinstance(value, (list, tuple)) else [value]
             text = _times(value) if key == "times" else listed(values)
