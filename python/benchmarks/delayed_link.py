@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""A loopback relay to a plaintext Kafka broker that adds a round-trip time and limits no bandwidth."""
+"""Loopback relays that add a round-trip time and limit no bandwidth."""
 
 from __future__ import annotations
 
@@ -9,34 +9,29 @@ import socket
 import socketserver
 import threading
 import time
+from collections.abc import Iterator
 
 
-class DelayedLink(socketserver.ThreadingTCPServer):
-    """Clients that bootstrap from `address` keep to it, because the broker's own address is replaced.
-
-    uploaded, downloaded: the size of each request, and of each answer
-    """
+class DelayedBytes(socketserver.ThreadingTCPServer):
+    """Relays any protocol to a port. `round_trip` can be changed at any time."""
 
     daemon_threads = True
 
-    def __init__(self, broker: str, round_trip: float) -> None:
+    def __init__(self, port: int, round_trip: float = 0, host: str = "127.0.0.1") -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
-        host, _, port = broker.rpartition(":")
-        self._broker, self._round_trip = (host, int(port)), round_trip
-        self.uploaded: list[int] = []
-        self.downloaded: list[int] = []
-        self.address = f"{host}:{self.server_address[1]}"
-        self._theirs, self._ours = (host.encode() + each.to_bytes(4, "big")
-                                    for each in (int(port), self.server_address[1]))
+        self._target, self.round_trip, self.port = (host, port), round_trip, self.server_address[1]
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def finish_request(self, request: socket.socket, client_address: object) -> None:
-        time.sleep(self._round_trip)  # TCP's handshake
-        with socket.create_connection(self._broker) as broker:
-            threading.Thread(target=self._relay, args=(broker, request, self.downloaded), daemon=True).start()
-            self._relay(request, broker, self.uploaded)
+        time.sleep(self.round_trip)  # TCP's handshake
+        with contextlib.suppress(ConnectionRefusedError), socket.create_connection(self._target) as server:
+            threading.Thread(target=self._relay, args=(server, request, False), daemon=True).start()
+            self._relay(request, server, True)
 
-    def _relay(self, source: socket.socket, target: socket.socket, sizes: list[int]) -> None:
+    def _frames(self, source: socket.socket, is_upload: bool) -> Iterator[bytes]:
+        return iter(lambda: source.recv(1 << 16), b"")
+
+    def _relay(self, source: socket.socket, target: socket.socket, is_upload: bool) -> None:
         target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         frames: queue.SimpleQueue[tuple[float, bytes] | None] = queue.SimpleQueue()
 
@@ -48,9 +43,30 @@ class DelayedLink(socketserver.ThreadingTCPServer):
                 target.shutdown(socket.SHUT_RDWR)
 
         threading.Thread(target=deliver, daemon=True).start()
-        with contextlib.suppress(OSError), source.makefile("rb") as stream:
+        with contextlib.suppress(OSError):
+            for frame in self._frames(source, is_upload):
+                frames.put((time.monotonic() + self.round_trip / 2, frame))
+        frames.put(None)
+
+
+class DelayedLink(DelayedBytes):
+    """To a plaintext broker. Its address is replaced, so that clients keep to `address`.
+
+    uploaded, downloaded: the size of each request, and of each answer
+    """
+
+    def __init__(self, broker: str, round_trip: float) -> None:
+        host, _, port = broker.rpartition(":")
+        super().__init__(int(port), round_trip, host)
+        self.uploaded: list[int] = []
+        self.downloaded: list[int] = []
+        self.address = f"{host}:{self.port}"
+        self._theirs, self._ours = (host.encode() + each.to_bytes(4, "big")
+                                    for each in (int(port), self.port))
+
+    def _frames(self, source: socket.socket, is_upload: bool) -> Iterator[bytes]:
+        with source.makefile("rb") as stream:
             while size := stream.read(4):
                 frame = size + stream.read(int.from_bytes(size, "big"))
-                sizes.append(len(frame))
-                frames.put((time.monotonic() + self._round_trip / 2, frame.replace(self._theirs, self._ours)))
-        frames.put(None)
+                (self.uploaded if is_upload else self.downloaded).append(len(frame))
+                yield frame.replace(self._theirs, self._ours)

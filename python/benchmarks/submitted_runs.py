@@ -167,28 +167,36 @@ def flower(folder: pathlib.Path, note: str, venv: pathlib.Path) -> Iterator[Subm
         yield lambda: peer.run("flwr", "run", "app", "--stream")
 
 
-@contextlib.contextmanager
-def flare(folder: pathlib.Path, note: str, venv: pathlib.Path) -> Iterator[Submit]:
-    (folder / "train.py").write_text(note + FLARE_SITE)
-    (folder / "job.py").write_text(FLARE_JOB)
-    parties = [{"name": "localhost", "type": "server", "fed_learn_port": free_ports(1)[0]},
+def start_flare(peer: Peer, folder: pathlib.Path, port: int, sites_port: int) -> pathlib.Path:
+    """Provisions and starts a server and its sites, and returns the administrator's startup kit."""
+    parties = [{"name": "localhost", "type": "server", "fed_learn_port": port},
                {"name": "admin@example.org", "type": "admin", "role": "project_admin"},
-               *({"name": site, "type": "client"} for site in SITES)]
+               *({"name": site, "type": "client", "connect_to": {"host": "localhost", "port": sites_port}}
+                 for site in SITES)]
     builders = ("workspace.WorkspaceBuilder", "static_file.StaticFileBuilder", "cert.CertBuilder",
                 "signature.SignatureBuilder")
     (folder / "project.yml").write_text(json.dumps({
         "api_version": 3, "name": "start", "description": "",
         "participants": [{**party, "org": "one"} for party in parties],
         "builders": [{"path": f"nvflare.lighter.impl.{name}"} for name in builders]}))
+    peer.run("nvflare", "provision", "-p", "project.yml", "-w", "kits")
+    kits = folder / "kits/start/prod_00"
+    resources = kits / "localhost/local/resources.json.default"
+    resources.write_text(resources.read_text().replace("/tmp/nvflare", str(folder)))
+    for name in "localhost", *SITES:
+        peer.start(kits / name / "startup/sub_start.sh")
+    peer.await_sites("Successfully registered client")
+    return kits / "admin@example.org"
+
+
+@contextlib.contextmanager
+def flare(folder: pathlib.Path, note: str, venv: pathlib.Path) -> Iterator[Submit]:
+    (folder / "train.py").write_text(note + FLARE_SITE)
+    (folder / "job.py").write_text(FLARE_JOB)
+    port, = free_ports(1)
     with Peer(folder, venv) as peer:
-        peer.run("nvflare", "provision", "-p", "project.yml", "-w", "kits")
-        kits = folder / "kits/start/prod_00"
-        resources = kits / "localhost/local/resources.json.default"
-        resources.write_text(resources.read_text().replace("/tmp/nvflare", str(folder)))
-        for name in "localhost", *SITES:
-            peer.start(kits / name / "startup/sub_start.sh")
-        peer.await_sites("Successfully registered client")
-        yield lambda: peer.run("python", "job.py", kits / "admin@example.org")
+        admin = start_flare(peer, folder, port, port)
+        yield lambda: peer.run("python", "job.py", admin)
 
 
 def await_idle_machine() -> None:

@@ -16,6 +16,8 @@ import urllib.request
 import numpy as np
 
 import anabranch
+from anabranch._protocol.transport.cluster import Cluster
+from anabranch._researcher.manager import Manager
 
 PATIENCE = 600
 THIS = sys.executable, "-m", "anabranch"
@@ -127,7 +129,7 @@ class Consortium(contextlib.AbstractContextManager):
         """Prepares the start of a server or a site as `by_default` says, and returns its arguments."""
         command = None if self.by_default or not arguments else arguments[0]
         if command == "site" and (file := self.home(name) / "site.yaml").exists():
-            if consenting(text := file.read_text("utf-8")) != text:  # a power loss would undo a needless write
+            if consenting(text := file.read_text("utf-8")) != text:  # a power loss could undo a write
                 file.write_text(consenting(text), "utf-8")
         if command in ("serve", "run-manager"):
             return command, "--set=protection.kind=plain", *arguments[1:]
@@ -159,8 +161,10 @@ class Consortium(contextlib.AbstractContextManager):
     def said(self, name, pattern):
         return self.until(lambda: re.search(pattern, self.output(name)))
 
-    def serve(self, *more, name="operator"):
-        self.start(name, "serve", f"--address=localhost:{self.public}", f"--bind=127.0.0.1:{self.public}",
+    def serve(self, *more, name="operator", advertised=None):
+        """advertised: the port of a relay, through which all members then connect"""
+        self.start(name, "serve", f"--address=localhost:{advertised or self.public}",
+                   f"--bind=127.0.0.1:{self.public}",
                    f"--set=kafka.bootstrap-servers=localhost:{self.local}", f"--port={self.page}",
                    f"--web-port={self.web}", *more)
         self.said(name, "for a model|not started")
@@ -200,6 +204,11 @@ class Consortium(contextlib.AbstractContextManager):
         link = rf"localhost:{self.web}/\?token=(\w+)\n"
         found = self.until(lambda: re.search(link, "".join(map(self.output, self.processes))))
         return get_json(f"http://localhost:{self.web}{path}", found[1])
+
+    def topics(self):
+        """Those of the broker of `serve`."""
+        operator = Manager(self.home("operator") / "runs/default/run-store").invitation("default")
+        return sorted(Cluster(operator).producer().list_topics(timeout=PATIENCE).topics)
 
     def running_jobs(self):
         jobs = self.flink("/jobs/overview")["jobs"]

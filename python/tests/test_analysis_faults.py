@@ -44,14 +44,12 @@ class Faults:
 
     def __init__(self, study):
         self.study, self.app = study, write_app(study.folder / "app", NOISE, "protection.kind: masked\n")
-        # Sums are streamed only if every site has reported its release before the submission.
-        study.until(lambda: set(SITES) <= {row["site"] for row in study.runs.sites() if row["release"]})
         run = self.submit(0)
         confirm_keys(study, SITES)
         for site in SITES:
             study.command(site, "site", "approve", AppFolder(self.app).archive.sha256)
         self.undisturbed = study.ended(run)
-        assert self.undisturbed.state == "finished" and len(self.undisturbed.reports()) < 8
+        assert self.undisturbed.state == "finished"
 
     def submit(self, number):
         if number % 2:
@@ -82,15 +80,15 @@ class Faults:
 
     def check(self, run, is_random):
         assert run.state == "finished", run.reason
-        entries = SumLog(run.folder / "sums.bin").entries  # all that were ever on the topic
+        entries = SumLog(run.folder / "sums.bin").entries
         assert len({each.previous for each in entries.values()}) == len(entries)
         if is_random:  # its steps have one size, and the few sums of the disclosure rule have others
             assert collections.Counter(each.size for each in entries.values()).most_common(1)[0][1] == STEPS
         else:
             assert self.study.runs.analysis(run)._fit == self.study.runs.analysis(self.undisturbed)._fit
-        assert all(each["outcome"] == "COMPLETED" for each in run.reports())
-        ledger = run.reports()[-1]["total"]
-        assert ledger["folded"] >= len(SITES) * len(run.reports()) and not ledger["rejected"]
+        for site in SITES:  # no site has seen another sum than the server
+            state, = self.study.home(site).glob(f"site-state/runs/{run.id}-*/state")
+            assert SumLog(state / "sums.bin").entries.keys() <= entries.keys()
 
 
 def restart_sites(study, sites):

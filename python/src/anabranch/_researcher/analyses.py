@@ -28,11 +28,13 @@ lazy from anabranch._questions.analyses.results import (
     result_from,
 )
 lazy from anabranch._questions.stored.analyses import replay
-lazy from anabranch._questions.totals.sum_log import FILE, SumLog
+lazy from anabranch._questions.totals.sum_log import FILE, SumLog, as_model
 lazy from anabranch._researcher.weights import open_safetensors
 
 
 def stored_sums(run: Run) -> Iterator[Runs]:
+    if run._shares_job():
+        return SumLog(run._file(FILE)).leading_to(as_model(bytes.fromhex(run.digest or "")))
     with open_safetensors(run._file("final.safetensors"), "np") as stored:
         model = stored.get_tensor(TENSOR)
     digest = hashlib.sha256(combined_digest([model.tobytes()])).hexdigest()
@@ -46,8 +48,7 @@ def decode(run: Run) -> Document:
     """This runs the code of an app's own analysis."""
     analysis = Analysis.read(documents.read(run._file("input.json")))
     archive = Archive.read(run._file("app.tar").read_bytes(), run.code) if analysis.kind == APP else None
-    completed = [each for each in run.reports() if each["outcome"] == "COMPLETED"]
-    sums, cohort = stored_sums(run), completed[-1]["cohort"]["clientIds"] if completed else []
+    sums, cohort = stored_sums(run), run._summed_sites()
     with generator_of(archive, extra_of(run.settings)) as analyze:
         outcome = replay(analysis, sums, cohort, analyze)
     return report(analysis, outcome, cohort)

@@ -383,12 +383,14 @@ class Runs:
             run: The run or its id.
             timeout: The seconds after which to raise TimeoutError. The run continues in that case.
         """
-        deadline = time.monotonic() + timeout
+        began = time.monotonic()
+        deadline, longest = began + timeout, REMOTE_POLL_SECONDS if self._remote else POLL_SECONDS
         while (current := self._current(run, deadline)).state not in ENDED:
             if time.monotonic() > deadline:
                 raise TimeoutError(": ".join(filter(None, [f"run {current.id} is still {current.phase}",
                                                            explanation(current)])))
-            time.sleep(REMOTE_POLL_SECONDS if self._remote else POLL_SECONDS)
+            # A question takes about a second, and training may take days.
+            time.sleep(min(longest, max(longest / 10, (time.monotonic() - began) / 20)))
         return current
 
     def compare(self, runs: Iterable[Run | int] | None = None, metrics: Sequence[str] = ()

@@ -27,11 +27,10 @@ from anabranch.errors import AnabranchError
 
 def decode(run: Run) -> Document:
     given = None if is_app(run.code) else documents.read(run._file("input.json"))
-    completed = [each for each in run.reports() if each["outcome"] == "COMPLETED"]
-    if not completed:
+    if not run._summed_sites():
         raise _incomplete(run)
     # Up to release 0.5, an evaluation had a fixed number of rounds, so its sites did not announce the last.
-    result = (_replayed if run.settings.get("stop.metric") == IS_LAST else _older)(run, given, completed[-1])
+    result = (_replayed if run.settings.get("stop.metric") == IS_LAST else _older)(run, given)
     if "error" not in result:
         absent = sorted(run.sites.keys() - set(result["sites"]))
         result["notes"] = [*(f"in run {run.id}, {note}" for note in result["notes"]),
@@ -43,8 +42,8 @@ def _incomplete(run: Run) -> AnabranchError:
     return AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")
 
 
-def _replayed(run: Run, given: Document | None, last: Document) -> Document:
-    ask, sites = functools.partial(program.program, Outcomes()), last["cohort"]["clientIds"]
+def _replayed(run: Run, given: Document | None) -> Document:
+    ask, sites = functools.partial(program.program, Outcomes()), run._summed_sites()
     if given:
         model = FittedModel.read(given)
         ask = functools.partial(fitted_models.program, model, Rows.empty(model.analysis))
@@ -52,7 +51,8 @@ def _replayed(run: Run, given: Document | None, last: Document) -> Document:
     return report(outcome["result"], sites, run.start_from) if "result" in outcome else outcome
 
 
-def _older(run: Run, given: Document | None, last: Document) -> Document:
+def _older(run: Run, given: Document | None) -> Document:
+    *_, last = (each for each in run.reports() if each["outcome"] == "COMPLETED")
     model = FittedModel.read(given) if given and given.get("flow") is True else None
     layout = stored.layout_of(model)
     if not layout.is_complete(totals := totals_of(run, layout)):

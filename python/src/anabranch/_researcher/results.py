@@ -56,8 +56,7 @@ def _of_statistics(run: Run) -> Document:
     rounds = [{each["clientId"]: metrics_of(each) for each in report["contributions"]} for report in reports]
     asked = documents.read(run._file("input.json"))
     if (query := read_query(asked)).layout == LAYOUT:
-        return statistics.replay(query, analyses.stored_sums(run),
-                                 reports[-1]["cohort"]["clientIds"] if reports else [])
+        return statistics.replay(query, analyses.stored_sums(run), run._summed_sites())
     layout = layout_of(query)
     if not layout.is_complete(totals := totals_of(run, layout)):
         raise AnabranchError(f"run {run.id} was ended before its totals were complete: submit it again")

@@ -137,6 +137,17 @@ class Run:
         """The round reports so far; see docs/rounds.md."""
         return [self._report(line) for line in self._report_lines()]
 
+    def _shares_job(self) -> bool:
+        """Such a run has no rounds and no model, and its digest is that of its last sum."""
+        return bool(documents.read(self.folder / "run.json").get("sharesJob"))
+
+    def _summed_sites(self) -> list[str]:
+        """The sites whose numbers are in the run's sums."""
+        if self._shares_job():
+            return sorted(name for name, site in self.sites.items() if site["state"] != "left out")
+        completed = [each for each in self.reports() if each["outcome"] == "COMPLETED"]
+        return completed[-1]["cohort"]["clientIds"] if completed else []
+
     def _report_lines(self, *, for_list: bool = False) -> list[bytes]:
         file = self._file(REPORTS, for_list=for_list)
         # The text after the last line break is being written.

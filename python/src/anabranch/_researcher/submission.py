@@ -45,6 +45,7 @@ from anabranch.errors import AnabranchError, AnabranchWarning, Away
 from anabranch.publish import _publish
 
 MAX_INPUT_BYTES = 800 << 10
+OF_ROUNDS = {"round.deadline", "round.max-deadline", "kafka.keep-updates"}
 
 
 class App(NamedTuple):
@@ -119,8 +120,15 @@ class Submission:
 
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
         members = self._members("statistics", own := settings_of_question(settings))
-        with self._created("statistics", query.dataset, own, dataclasses.asdict(query)) as (run, where):
-            publish_totals(where, streams=members.can_stream)
+        return self._question("statistics", query.dataset, own, dataclasses.asdict(query), members)
+
+    def _question(self, task: str, name: str, settings: Mapping[str, str], data: Document, members: _Members,
+                  app: App | None = None, origin: str | None = None) -> int:
+        """It shares the job of its sites, unless it needs unmasking servers or has settings for rounds."""
+        shares_job = members.can_stream and not settings.keys() & OF_ROUNDS
+        with self._created(task, name, settings, data, app, origin, shares_job) as (run, where):
+            if not shares_job:
+                publish_totals(where, streams=members.can_stream)
         return run.id
 
     def _members(self, task: str, settings: Mapping[str, str]) -> _Members:
@@ -135,10 +143,8 @@ class Submission:
         with generator_of(app.archive if app else None, extra_of(own)) as analyze:
             if analyze:  # the operator needs it to run on an empty table
                 next(own_analysis.program(analysis, Rows.empty(analysis), analyze), None)
-        with self._created("analysis", app.name if app else analysis.permission, own, analysis.run_input(),
-                           app) as (run, where):
-            publish_totals(where, streams=members.can_stream)
-        return run.id
+        name = app.name if app else analysis.permission
+        return self._question("analysis", name, own, analysis.run_input(), members, app)
 
     def evaluation_of_fit(self, model: FittedModel, label: str, dataset: str, settings: Mapping[str, object]
                           ) -> int:
@@ -152,9 +158,7 @@ class Submission:
         if model.analysis.has_site and (new := sorted({*members.sites} - {*known})):
             raise AnabranchError(f"the model of run {label} has {SITE}, and no effect for {', '.join(new)}: "
                                  "choose other sites, or fit it without that term")
-        with self._created("evaluation", model.analysis.kind, own, given, origin=label) as (run, where):
-            publish_totals(where, streams=members.can_stream)
-        return run.id
+        return self._question("evaluation", model.analysis.kind, own, given, members, origin=label)
 
     def evaluation(self, app: App, weights: Weights, settings: Mapping[str, object]) -> int:
         own = {key: value for key, value in app.settings.items() if key.startswith(EXTRA) or key == "seed"}
@@ -172,13 +176,14 @@ class Submission:
 
     @contextlib.contextmanager
     def _created(self, task: str, name: str, settings: Mapping[str, str], data: Document | None,
-                 app: App | None = None, origin: str | None = None
+                 app: App | None = None, origin: str | None = None, shares_job: bool = False
                  ) -> Iterator[tuple[_Draft, Invitation | Upload]]:
         request = {"task": task, "app": name, "archive": _text(app.archive.content if app else b""),
                    "input": data and _text(documents.encode(data)), "signatures": app.signatures if app
                    else [],
                    "sites": self._sites, "settings": settings, "from": origin,
-                   "statistics": app and app.statistics_run, "protocol": PROTOCOL, **self._labels}
+                   "statistics": app and app.statistics_run, "protocol": PROTOCOL,
+                   "sharesJob": shares_job, **self._labels}
         with (_uploaded(self._store, request) if isinstance(self._store, Remote)
               else self._published(self._store, request)) as (run, where):
             if task != "training" and len(run.sites) > MAX_SITES:
@@ -204,8 +209,9 @@ class Submission:
             if isinstance(problem, Away):
                 raise AnabranchError(f"the model was not published ({problem}): submit again") from None
             raise
-        # The server may have restarted during a long upload.
-        Manager(store).send(f"{run.id}/enqueue")
+        if not request["sharesJob"]:  # which the server has queued already
+            # The server may have restarted during a long upload.
+            Manager(store).send(f"{run.id}/enqueue")
 
 
 @contextlib.contextmanager

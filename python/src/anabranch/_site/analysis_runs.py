@@ -11,8 +11,10 @@ from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from anabranch._base import documents
+from anabranch._base.presence import exists
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._protocol.invitation import Invitation
+from anabranch._protocol.privacy._shared_floor import SharedFloor
 from anabranch._protocol.privacy.floor import PrivacyFloor
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import APP, Analysis
@@ -28,9 +30,10 @@ from anabranch._questions.site import QuestionSite
 from anabranch._questions.statistics import Statistics
 from anabranch._questions.totals.console import TotalsConsole
 from anabranch._questions.totals.prepared_query import preparation_of, read_query
+from anabranch._questions.totals.turn import Turn, take_turn
 from anabranch._site import provenance, site_sets
 from anabranch._site.past_runs import NO_RESULT
-from anabranch._site.worker_config import WorkerConfig
+from anabranch._site.worker_config import COMPLETE, WorkerConfig
 
 if TYPE_CHECKING:
     from anabranch._base.memory.process import Meter
@@ -59,22 +62,31 @@ def _shared_rows(rows: int, is_whole_table: bool, limits: Limits) -> int | None:
     return rows if is_whole_table and not limits.is_masked and rows >= limits.own else None
 
 
+def take_part(site: QuestionSite, invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
+              floor: SharedFloor) -> documents.Document:
+    """Returns the "result" or the "error" at the end of the run."""
+    if config.shared_run is None:
+        return site.take_part(invitation, folder / "state", floor, TotalsConsole())
+    return take_turn(site, Turn(**config.turn) if config.turn else None, invitation, folder / "state", floor,
+                     config.shared_run, lambda: exists(folder / COMPLETE), TotalsConsole())
+
+
 def summarize(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
-              paths: Mapping[str, pathlib.Path], floor: PrivacyFloor) -> str:
+              paths: Mapping[str, pathlib.Path], floor: SharedFloor) -> str:
     query, read_at, limits = read_query(config.input or {}), time.time(), limits_of(config, floor)
     table = paths[query.dataset]
     own = Statistics(table, query, limits, floor.min_rows, memory_of(config, table, query.dataset), folder)
     provenance.note_inputs(folder, [query.dataset], read_at,
                            _shared_rows(own.rows, not preparation_of(query).criteria, limits))
     site = QuestionSite(own.program, limits, own.digest, on_sites=site_sets.clearance_in(folder))
-    outcome = site.take_part(invitation, folder / "state", floor, TotalsConsole())
+    outcome = take_part(site, invitation, folder, config, floor)
     if "error" in outcome:
         (folder / NO_RESULT).touch()
     return outcome.get("error") or "the statistics are complete"
 
 
 def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
-            paths: Mapping[str, pathlib.Path], floor: PrivacyFloor, generator: Analyze | None) -> str:
+            paths: Mapping[str, pathlib.Path], floor: SharedFloor, generator: Analyze | None) -> str:
     """Leaves the result in the run's folder."""
     analysis, limit = Analysis.read(config.input or {}), config.max_memory
     if analysis.dataset not in paths:
@@ -92,7 +104,7 @@ def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
                          site_sets.clearance_in(folder))
     provenance.note_inputs(folder, [analysis.dataset], read_at, _shared_rows(
         len(rows), not (analysis.preparation.criteria or rows.dropped), limits))
-    outcome = site.take_part(invitation, folder / "state", floor, TotalsConsole())
+    outcome = take_part(site, invitation, folder, config, floor)
     document = report(analysis, outcome, site.cohort)
     documents.write(folder / "result.json", document)
     if "error" in document:
@@ -103,11 +115,11 @@ def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
 
 
 def evaluate(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
-             paths: Mapping[str, pathlib.Path], floor: PrivacyFloor) -> None:
+             paths: Mapping[str, pathlib.Path], floor: SharedFloor) -> None:
     read_at, given = time.time(), config.input or {}
     dataset, model = given["dataset"], FittedModel.read(given)
     rows = dataclasses.replace(model.rows(paths[dataset], config.max_memory, str(invitation.client)),
                                memory=memory_of(config, paths[dataset], dataset))
     site = fitted_models.site_of(model, rows, floor, limits_of(config, floor), site_sets.clearance_in(folder))
     provenance.note_inputs(folder, [dataset], read_at)
-    site.take_part(invitation, folder / "state", floor, TotalsConsole())
+    take_part(site, invitation, folder, config, floor)

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import base64
 import contextlib
 import dataclasses
 import hashlib
@@ -49,6 +50,20 @@ class KeyGroup:
 
 
 @dataclasses.dataclass(frozen=True)
+class Shared:
+    """What an offer has if its run shares a job with the other questions to its sites.
+
+    is_inline: whether the run's input comes with the offer, and not on a topic
+    input: None once the site has answered the offer, and while the inbox has no room
+    turn: the fields of a `Turn`; None while the job is not ready for the run
+    """
+
+    is_inline: bool
+    input: bytes | None
+    turn: Document | None
+
+
+@dataclasses.dataclass(frozen=True)
 class Offer:
     """One run.
 
@@ -62,6 +77,7 @@ class Offer:
     scheme: `protection.scheme` if the run is masked
     sites: those that the run has now, sorted; None while the server does not state them
     exposed: those whose totals follow from this run and an earlier one, as the run's other sites report
+    shared: None if the run has a job of its own
     """
 
     id: int
@@ -84,6 +100,7 @@ class Offer:
     scheme: str | None = None
     sites: list[str] | None = None
     exposed: Sequence[str] = ()
+    shared: Shared | None = None
 
     @property
     def approval(self) -> str:
@@ -164,7 +181,17 @@ def _offer(run: Document, group: Document | None) -> Offer:
         int(_matching("[0-9]{1,19}", run.get("attempt") or 0)),
         _matching(_NAME, run.get("submitter") or "operator"), _readers(run.get("readers")),
         _encoding(run.get("encoding")), scheme,
-        None if run.get("sites") is None else _names(run["sites"]), _names(run.get("exposed") or []))
+        None if run.get("sites") is None else _names(run["sites"]), _names(run.get("exposed") or []),
+        _shared(run["shared"]) if run.get("shared") else None)
+
+
+def _shared(fields: Document) -> Shared:
+    if turn := fields.get("turn"):
+        turn = {"id": _matching(_UID, turn["id"]), "job": _matching(_NAME, turn["job"]),
+                "job_key": turn.get("jobKey") and _matching(_KEY, turn["jobKey"]),
+                "stored": int(_matching("[0-9]{1,9}", turn["stored"]))}
+    content = base64.b64decode(fields["input"]) if fields.get("input") else None
+    return Shared(bool(fields["isInline"]), content, turn)
 
 
 def _names(value: Any) -> list[str]:

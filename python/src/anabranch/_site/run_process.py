@@ -11,20 +11,21 @@ import secrets
 import subprocess
 import sys
 from time import monotonic
-from typing import IO
+from typing import IO, TypeGuard
 
 from anabranch._apps.archive import Archive
 from anabranch._base import documents, held_files
-from anabranch._base._durable import make_private_folder, replacing
+from anabranch._base._durable import delete, make_private_folder, replacing
 from anabranch._base.file_lock import locked
 from anabranch._base.os_errors import os_reason
 from anabranch._base.presence import exists
 from anabranch._base.setbacks import DEVICE, UNCLEAR
 from anabranch._site import watchdog
 from anabranch._site.gate import Status
+from anabranch._site.kept_workers import KeptWorker, KeptWorkers
 from anabranch._site.process_tree import ProcessTree
-from anabranch._site.worker_config import WorkerConfig
-from anabranch._site.working_folder import absolute_search_paths
+from anabranch._site.worker_config import COMPLETE, WorkerConfig
+from anabranch._site.working_folder import worker_environment
 from anabranch.errors import AnabranchError
 
 MAX_CRASHES = 3  # without a completed round in between
@@ -38,8 +39,8 @@ CAUSE_CHARACTERS = 300  # so that the status has room for the remedy
 CANNOT_WRITE = 75  # the status of a worker that cannot even report its failure
 PROBE_BYTES = 64 << 10
 STOP_SECONDS = 3
-# Copies of the model in the client's state, which nothing needs after the run.
-_CACHES = "block-*", "download-*", "residual-*", "update-*", "initial"
+# Copies of the model and the site's own sums, which nothing needs after the run.
+_CACHES = "block-*", "download-*", "residual-*", "update-*", "initial", "answers.bin"
 
 
 def cannot_write(reason: str) -> str:
@@ -52,9 +53,11 @@ class RunProcess:
     failure: why it has failed or refused the run. It is tried again after `forgive` or a restart
     setback: why its last process has ended, until a round has been completed since
     attempt: that of the run's last offer
+    kept: the site's idle processes
     """
 
-    def __init__(self, folder: pathlib.Path) -> None:
+    def __init__(self, folder: pathlib.Path, kept: KeptWorkers | None = None) -> None:
+        self._kept = kept
         self.folder, self.log, self.lock = folder, folder / "log.txt", folder / "state" / "lock"
         self.config: WorkerConfig | None = None
         self.failure: Status | None = None
@@ -84,6 +87,18 @@ class RunProcess:
     def close(self) -> None:
         with contextlib.suppress(OSError):
             (self.folder / "closed").touch()
+
+    def follow(self, turn: documents.Document) -> None:
+        """The server gives a run another turn if it lacks sums, even if this site has had them all."""
+        if self.config and self.config.turn != turn:
+            self.stop()
+        if self.result is not None and not self.is_closed and WorkerConfig.read(self.folder).turn != turn:
+            delete(self.folder / "finished.json")
+
+    def announce_completion(self) -> None:
+        """Tells a process that has missed the last sum, because its job has ended."""
+        if self.is_running:
+            (self.folder / COMPLETE).touch()
 
     @property
     def is_pausing(self) -> bool:
@@ -117,9 +132,11 @@ class RunProcess:
                                            LONGEST_RETRY_SECONDS)
 
     def note_progress(self) -> None:
-        """A completed round shows that the earlier setbacks are over."""
+        """A completed round or sum shows that the earlier setbacks are over."""
         with contextlib.suppress(OSError, AnabranchError):
-            rounds = documents.read(self.folder / "state" / "state.json").get("rounds", 0)
+            state = self.folder / "state"
+            rounds = ((state / "sums.bin").stat().st_size if self.config and self.config.shared_run
+                      else documents.read(state / "state.json").get("rounds", 0))
             if rounds > self._rounds:
                 self.setback, self._crashes, self._retries, self._doubts = "", 0, 0, []
             self._rounds = rounds
@@ -129,7 +146,7 @@ class RunProcess:
         for name in "work", "launch":
             make_private_folder(self.folder / name)
         self._tidy()
-        for file in self.folder.glob("failure-*.json"):  # it would be taken for that of the new process
+        for file in *self.folder.glob("failure-*.json"), self.folder / COMPLETE:  # of the last process
             held_files.remove(file)
         if archive:
             archive.unpack(self.folder / "code")
@@ -137,15 +154,19 @@ class RunProcess:
         self.config = config
         self._lease = open(self.folder / f"lease-{secrets.token_hex(8)}", "a")
         locked(self._lease)
+        if self._kept and config.shared_run and not (archive or config.launch):
+            self.log.touch()
+            self._process = self._kept.begin(self.folder)
+            return
+        if self._kept:
+            self._kept.end_idle(0)  # this run may need their memory
         lease = self._lease.name
         command = [*(config.launch or [sys.executable]), "-m", watchdog.WORKER, str(self.folder), lease]
-        environment = {**os.environ, **absolute_search_paths(), "PYTHONUNBUFFERED": "1",
-                       "PYTHONIOENCODING": "utf-8", watchdog.VARIABLE: lease}
         with self.log.open("ab") as log:
             try:
                 # `python -m` imports from its current folder, so the worker changes to `work` only later.
                 self._process = ProcessTree(command, cwd=self.folder / "launch", stdin=subprocess.DEVNULL,
-                                            stdout=log, stderr=log, env=environment)
+                                            stdout=log, stderr=log, env=worker_environment(lease))
             except OSError as problem:
                 log.write(f"{command[0]}: {problem.strerror}\n".encode())
                 self.failure = Status("failed", f"the site's launch command cannot run: {problem.strerror}")
@@ -160,13 +181,17 @@ class RunProcess:
         status, failures = self._process.poll(), sorted(self.folder.glob("failure-*.json"))
         if status is None and not failures and self.result is None:
             return False
-        with contextlib.suppress(subprocess.TimeoutExpired):
-            self._process.wait(STOP_SECONDS)
+        if not self._can_be_kept(self._process):
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self._process.wait(STOP_SECONDS)
         self.stop()
         if self.result is None:
             self.note_progress()
             self._note_end(status, documents.read(failures[0]) if failures else None)
         return True
+
+    def _can_be_kept(self, process: ProcessTree | None) -> TypeGuard[KeptWorker]:
+        return isinstance(process, KeptWorker) and os.path.exists(self.folder / "finished.json")
 
     def _note_end(self, status: int | None, reported: documents.Document | None) -> None:
         if reported and (refusal := reported.get("refusal")):
@@ -212,14 +237,17 @@ class RunProcess:
         """The site does not leave the run, so an open round waits for it to come back."""
         process, guard, lease = self._process, self._watchdog, self._lease
         self._process = self._watchdog = self._lease = None
-        if process:
+        if self._kept and self._can_be_kept(process):
+            self._kept.keep(process)
+        elif process:
             process.stop(STOP_SECONDS)
         if guard:
             guard.kill()
             guard.wait()
         if lease:
             lease.close()
-            watchdog.kill_leased(lease.name)
+            if not isinstance(process, KeptWorker):
+                watchdog.kill_leased(lease.name)
 
     def retire(self) -> None:
         """Keeps the log, the models, the local tensors and the app's own files."""

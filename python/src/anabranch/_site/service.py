@@ -35,7 +35,7 @@ from anabranch._site.supervisor import Supervisor
 from anabranch._training.client.sent_log import SentLog
 from anabranch.errors import AnabranchError, Away
 
-POLL_SECONDS = 0.1
+POLL_SECONDS, ANSWERING_POLL_SECONDS = 0.1, 0.02
 CHECK_SECONDS = 1  # between two looks at the site's settings, decisions and installed packages
 
 
@@ -136,7 +136,8 @@ class _Loop:
 
     def _receive(self) -> bool:
         try:
-            inbox = self._mailbox.poll(POLL_SECONDS)
+            inbox = self._mailbox.poll(ANSWERING_POLL_SECONDS if self._supervisor.is_answering
+                                       else POLL_SECONDS)
         except Away as away:
             self._is_connected, self._outage = False, str(away)
             if self._backoff.failed():

@@ -20,7 +20,7 @@ from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
 
 FILE = "site-sets.json"  # outside the runs' folders, so that pruning keeps it
 _REQUEST = "contributing.json"
-_POLL_SECONDS = 0.02
+_POLL_SECONDS = 0.005
 
 
 class Question(NamedTuple):

@@ -33,6 +33,7 @@ from anabranch._site.gate import (
     objection,
     permission_for,
 )
+from anabranch._site.kept_workers import KeptWorkers
 from anabranch._site.offers import Offer, Standing
 from anabranch._site.past_runs import NO_RESULT
 from anabranch._site.policy.permissions import TRAINING, Permission
@@ -49,6 +50,7 @@ BLOCKED = Status("waiting", "an earlier process of this run is still alive at th
 REPEATED = Status("refused", "the run has already finished at this site, so the server was restored from a "
                              "backup", "submit it again", code="repeated")
 RESTORED = Status("waiting", "the server was restored from a backup, and has yet to take note of that")
+NO_INPUT = Status("waiting", "the server has not sent the question yet", code="input")
 UNKNOWN = Standing()
 
 
@@ -66,6 +68,7 @@ class Supervisor:
         self._download, self._say, self.place = download, say, place
         self.restores: dict[str, list[Document]] = {}
         self._processes: dict[str, RunProcess] = {}
+        self._kept = KeptWorkers(folder.path)
         self._archives: dict[str, Archive] = {}
         self._inputs: dict[str | None, Document] = {}
         self._printed: dict[str, str] = {}
@@ -79,6 +82,12 @@ class Supervisor:
         return any([process.has_just_ended() or process.is_running and site_sets.is_requested(process.folder)
                     for process in self._processes.values()])
 
+    @property
+    def is_answering(self) -> bool:
+        """Whether a question has a process, which may be waiting for the service."""
+        return any(each.is_running and each.config and each.config.shared_run
+                   for each in self._processes.values())
+
     def update(self, offers: Sequence[Offer], config: SiteConfig, may_start: bool = True,
                is_paused: bool = False, suspended: Collection[str] = (), standing: Standing = UNKNOWN,
                obstacle: Status | None = None) -> dict[str, Status]:
@@ -91,6 +100,7 @@ class Supervisor:
             self._config = config
             for process in self._processes.values():
                 process.forgive()
+        self._kept.end_idle()
         warned, self._warned = self._warned, list(conflicts(config))
         for conflict in self._warned:
             if conflict not in warned:
@@ -105,7 +115,7 @@ class Supervisor:
             del self.restores[uid]
         statuses = {}
         for offer in offers:
-            process = self._processes.setdefault(offer.uid, RunProcess(self._folder.run(offer)))
+            process = self._processes.setdefault(offer.uid, RunProcess(self._folder.run(offer), self._kept))
             if offer.attempt != process.attempt:
                 process.attempt = offer.attempt
                 process.forgive()
@@ -140,7 +150,7 @@ class Supervisor:
     def _withdraw(self, uid: str, is_suspended: bool) -> None:
         if uid not in self._processes:  # it was suspended before this service has started
             if folder := self._folder.run_with(uid):
-                self._processes[uid] = RunProcess(folder)
+                self._processes[uid] = RunProcess(folder, self._kept)
             return
         process, title = self._processes[uid], self._printed.pop(uid, "").partition(" (")[0]
         self._noted.pop(uid, None)
@@ -166,6 +176,8 @@ class Supervisor:
 
     def _advance(self, offer: Offer, config: SiteConfig, process: RunProcess, may_start: bool,
                  hold: Status | None) -> Status:
+        if offer.shared and offer.shared.turn:
+            process.follow(offer.shared.turn)
         if process.result is not None:
             if offer.state != "finished" and process.is_closed:
                 return REPEATED
@@ -183,6 +195,8 @@ class Supervisor:
         if not process.failure:
             self._receive(offer, process)
         given = self._inputs.get(offer.input)
+        if offer.shared and given is None and not process.failure:
+            return NO_INPUT
         obstacle = process.failure or objection(offer, config, self._folder, given)
         if obstacle and obstacle.state != "waiting":
             process.stop()
@@ -210,12 +224,15 @@ class Supervisor:
         if not process.is_running and process.has_survivor():
             return BLOCKED
         busy = sum(each.is_running for each in self._processes.values())
-        starts = may_start and busy < config.max_runs and process.can_start()
+        has_job = not offer.shared or bool(offer.shared.turn) or offer.state == "finished"
+        starts = may_start and has_job and busy < config.max_runs and process.can_start()
         if starts or process.is_running:
             self._note(offer, needs_approval(offer, config, disclosure), permission, list(data))
             consent.clear(disclosure, offer, self._folder)
         if starts:
             process.start(self._archives[offer.code] if offer.has_app else None, wanted)
+        if offer.shared and offer.state == "finished":
+            process.announce_completion()
         if process.setback:
             process.note_progress()
         return process.failure or _after_setback(
@@ -239,7 +256,10 @@ class Supervisor:
         if offer.input and offer.input not in self._inputs and (kept := self._folder.input(offer.input)):
             self._inputs[offer.input] = kept
         if offer.input and offer.input not in self._inputs:
-            content = self._download(offer, offer.input)
+            is_inline = offer.shared and offer.shared.is_inline
+            content = offer.shared.input if offer.shared and is_inline else self._download(offer, offer.input)
+            if content is None:
+                return
             if hashlib.sha256(content).hexdigest() != offer.input:
                 process.failure = Status("failed", "the run's input does not have its SHA-256")
                 return
@@ -285,11 +305,14 @@ class Supervisor:
             shows_tree_cells=bool(config.trees["allow_small_tree_cells"]),
             subsets=str(self._folder.path / answered_rows.FILE),
             token_callback=named_callback(), place=self.place,
-            max_memory=config.max_memory, launch=config.launch, share_errors=config.share_errors)
+            max_memory=config.max_memory, launch=config.launch, share_errors=config.share_errors,
+            shared_run=f"{offer.uid}/{offer.task}/{offer.input}/{offer.code}" if offer.shared else None,
+            turn=offer.shared.turn if offer.shared else None)
 
     def close(self) -> None:
         for process in self._processes.values():
             process.stop()
+        self._kept.end_idle(0)
 
 
 def _data(offer: Offer, given: Document | None, config: SiteConfig, permission: Permission | None

@@ -1,17 +1,23 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The process that takes part in one run: `python -m anabranch._site.worker FOLDER LEASE`."""
+"""The process that takes part in one run: `python -m anabranch._site.worker FOLDER LEASE`.
+
+Without a folder, it takes part in one question after the other; see `kept_workers`.
+"""
 
 from __future__ import annotations
 
 import contextlib
 import dataclasses
+import json
 import os
 import pathlib
+import queue
 import subprocess
 import sys
 import threading
 import time
 import traceback
+import warnings
 import zipfile
 from collections.abc import Iterator
 from typing import Any
@@ -29,7 +35,7 @@ from anabranch._base.presence import exists
 from anabranch._base.vectors import chunks
 from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.privacy._shared_floor import SharedFloor
-from anabranch._protocol.transport import token_source
+from anabranch._protocol.transport import shared_job, token_source
 from anabranch._protocol.wire.records import Fields
 from anabranch._protocol.wire.signing_key import read_signing_key
 from anabranch._questions.evaluations.app_models import evaluate
@@ -66,6 +72,36 @@ def main(folder: pathlib.Path, lease: pathlib.Path) -> int:
     else:
         _watchdogs.append(watchdog.watch(str(lease), os.getpid()))
     working_folder.enter(folder / "work")
+    try:
+        return _serve(folder)
+    finally:
+        shared_job.close_idle()
+
+
+def serve_questions() -> int:
+    lines = queue.SimpleQueue[str]()
+    threading.Thread(target=_read_input, args=(lines,), daemon=True).start()
+    while True:
+        try:
+            folder = pathlib.Path(json.loads(lines.get(timeout=1)))
+        except queue.Empty:
+            shared_job.serve_idle()
+            continue
+        with open(folder / "log.txt", "ab") as log:
+            for stream in sys.stdout, sys.stderr:
+                os.dup2(log.fileno(), stream.fileno())
+        with warnings.catch_warnings():  # so that each run's log gets its own
+            if status := _serve(folder):
+                os._exit(status)  # an ordinary exit would wait for the thread that reads the input
+
+
+def _read_input(lines: queue.SimpleQueue[str]) -> None:
+    for line in sys.stdin:
+        lines.put(line)
+    os._exit(0)  # the service has ended
+
+
+def _serve(folder: pathlib.Path) -> int:
     config = WorkerConfig.read(folder)
     downloaded.set(lambda size: downloads.add(folder, size))
     following_restore.set(lambda newest: _reporting_restore(folder, newest))
@@ -178,4 +214,4 @@ def _save_tensors(module: Any, file: pathlib.Path) -> None:
 
 
 if __name__ == "__main__":
-    sys.exit(main(*map(pathlib.Path, sys.argv[1:])))
+    sys.exit(main(*map(pathlib.Path, sys.argv[1:])) if sys.argv[2:] else serve_questions())

@@ -12,6 +12,7 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 
 FILE = "task.json"
+COMPLETE = "sums-complete"  # a file by which the service tells the process that the server has all sums
 Rules = Mapping[str, Callable[[Any, Any], bool]]
 
 
@@ -26,6 +27,8 @@ class WorkerConfig:
     subsets: the file of remembered subsets
     place: from `copies.place_of`
     holds_round: whether the round waits while the site retries after an error
+    shared_run: if the run shares a job, a text that tells it and its question from all others
+    turn: in that job, as the offer has it; None once the server has all sums
     """
 
     task: str
@@ -51,6 +54,8 @@ class WorkerConfig:
     launch: Sequence[str] = ()
     share_errors: bool = False
     holds_round: bool = False
+    shared_run: str | None = None
+    turn: Document | None = None
 
     @staticmethod
     def read(folder: pathlib.Path) -> WorkerConfig:
@@ -79,7 +84,8 @@ _FLOOR: Rules = {
 _CONFIG: Rules = {
     "data": lambda old, new: old.items() <= new.items(),
     "floor": lambda old, new: _permits(old, new, _FLOOR),
-    "share_errors": lambda old, new: new}
+    "share_errors": lambda old, new: new,
+    "turn": lambda old, new: new is None}
 
 
 def _permits(old: Document, new: Document, rules: Rules) -> bool:

@@ -6,6 +6,7 @@ from __future__ import annotations
 import os
 import pathlib
 
+from anabranch._site import watchdog
 from anabranch._site.startup import sitecustomize
 
 SEARCH_PATHS = "PYTHONPATH", "PATH", "LD_LIBRARY_PATH"
@@ -15,6 +16,11 @@ def absolute_search_paths() -> dict[str, str]:
     """Empty and relative entries keep the meaning that they have in this process's current folder."""
     return {name: os.pathsep.join(map(_absolute, os.environ[name].split(os.pathsep)))
             for name in SEARCH_PATHS if os.environ.get(name)}
+
+
+def worker_environment(lease: str) -> dict[str, str]:
+    return {**os.environ, **absolute_search_paths(), "PYTHONUNBUFFERED": "1", "PYTHONIOENCODING": "utf-8",
+            watchdog.VARIABLE: lease}
 
 
 def _absolute(entry: str) -> str:

@@ -72,6 +72,10 @@ class SumLog:
         write_at(self.file, self._end, record + digest_of(record), durable=durable)
         self._note(record)
 
+    def sync(self) -> None:
+        """Brings all records to the disk. There must be one."""
+        write_at(self.file, self._end, b"")
+
     def __getitem__(self, digest: bytes) -> Runs:
         entry = self.entries[digest]
         with open(self.file, "rb", opener=held_files.opener) as stream:

@@ -36,6 +36,11 @@
     <Logger name="org.apache.flink.runtime.source.coordinator.SourceCoordinatorContext" level="WARN">
       <RegexFilter regex="Exception while handling result from async call.*" onMatch="DENY" onMismatch="NEUTRAL"/>
     </Logger>
+    <!-- A shared job has no checkpoints, and so no offsets to commit. -->
+    <Logger name="org.apache.flink.connector.kafka.source.KafkaSourceBuilder" level="ERROR"/>
+    <Logger name="org.apache.flink.connector.kafka.source.reader.KafkaSourceReader" level="WARN">
+      <RegexFilter regex="Offset commit on checkpoint is disabled.*" onMatch="DENY" onMismatch="NEUTRAL"/>
+    </Logger>
     <!-- Every restore repeats the last commit, whose pooled id has been reused since. If the transaction
          was really aborted, the job detects that and publishes its contents again. -->
     <Logger name="org.apache.flink.connector.kafka.sink.internal.KafkaCommitter" level="WARN">

@@ -6,6 +6,7 @@ import anabranch.protocol.Internal;
 import anabranch.protocol.Topic.Party;
 import anabranch.protocol.Topics;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -15,6 +16,7 @@ import java.util.stream.IntStream;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.AdminClientConfig;
 import org.apache.kafka.clients.admin.OffsetSpec;
+import org.apache.kafka.clients.admin.RecordsToDelete;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.KafkaFuture;
 import org.apache.kafka.common.TopicPartition;
@@ -180,6 +182,15 @@ public final class TopicSetup implements AutoCloseable {
   @Internal
   public void setRights(Set<ResourcePattern> resources, Map<String, List<Right>> byUser) {
     rights.set(resources, byUser);
+  }
+
+  /** Deletes all records of topics that have one partition. */
+  @Internal
+  public void truncate(List<String> names) {
+    Map<TopicPartition, RecordsToDelete> all = new HashMap<>();
+    // The offset -1 stands for the end.
+    names.forEach(name -> all.put(new TopicPartition(name, 0), RecordsToDelete.beforeOffset(-1)));
+    calls.await(admin.deleteRecords(all).all(), "deleting records");
   }
 
   /** Deletes topics with all their records. Returns when they are gone. */

@@ -381,14 +381,20 @@ public final class LocalFederation implements AutoCloseable {
     Main.define(env, config, start.rewind(), start.takeOver(), start.allowLostRounds());
     beside.accept(env);
     StreamGraph graph = ReactiveMode.graphOf(env);
-    graph.setJobId(new JobID());
     graph.setJobName(Main.jobName(config));
-    // The tasks' user-code class loader sees only the jars that come with the graph.
-    Plugins.jars().forEach(jar -> graph.addJar(new Path(jar.toUri())));
     if (start.savepoint() != null) {
       graph.setSavepointRestoreSettings(SavepointRestoreSettings.forPath(start.savepoint()));
     }
-    MiniCluster cluster = flink.cluster();
+    submit(graph);
+  }
+
+  /** Submits any other job in place of the federation's, and returns once it is there. */
+  @Internal
+  public void submit(StreamGraph graph) throws Exception {
+    graph.setJobId(new JobID());
+    // The tasks' user-code class loader sees only the jars that come with the graph.
+    Plugins.jars().forEach(jar -> graph.addJar(new Path(jar.toUri())));
+    MiniCluster cluster = startFlink().cluster();
     JobID submitted = cluster.submitJob(graph).get().getJobID();
     job = submitted;
     try {

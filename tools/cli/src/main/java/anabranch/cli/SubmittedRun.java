@@ -88,6 +88,11 @@ record SubmittedRun(Path store, int id) {
       throw new IllegalStateException(
           "run %d has ended (%s): %s".formatted(id, describe(status), instead));
     }
+    if (definition().path("sharesJob").asBoolean()) {
+      throw new IllegalStateException(
+          "run %d shares a job with other questions, so it has no rounds: use 'anabranch run show %1$d' or 'anabranch run stop %1$d'"
+              .formatted(id));
+    }
     if (status.startedAt() == null) {
       throw new IllegalStateException(
           "run %d has not started (%s): try again when 'anabranch run show %1$d' says that it is running"

@@ -27,6 +27,7 @@ import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunStatus;
 import anabranch.server.runs.store.RunStore;
 import anabranch.server.runs.watch.FlinkJobs;
+import anabranch.server.runs.watch.SharedJobs;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.channels.FileChannel;
@@ -53,6 +54,7 @@ public final class RunManager implements AutoCloseable {
   private final SiteList sites;
   private final KafkaMembers members;
   private final SiteMonitor monitor;
+  private final SharedJobs shared;
   private final QueueContext context;
   private final RunQueue queue;
   private final RunIntake intake;
@@ -74,11 +76,14 @@ public final class RunManager implements AutoCloseable {
     sites = new SiteList(store.folder().resolve(SiteList.FILE));
     members = new KafkaMembers(settings.server(), host, keys);
     monitor = new SiteMonitor(members, sites, audit);
+    shared =
+        new SharedJobs(
+            host, settings, store.folder(), members::sitesOf, threads, () -> queue().wake());
     context =
         new QueueContext(
             store,
             members,
-            new FlinkJobs(host, settings, keys, threads, out),
+            new FlinkJobs(host, settings, keys, shared, threads, out),
             RunClock.SYSTEM,
             audit::record,
             (run, absent) -> RunAdmission.requireViableWithout(run, absent, settings, host.admin()),
@@ -116,6 +121,7 @@ public final class RunManager implements AutoCloseable {
     routes.publish(page.localAddress(), host.admin());
     ResearcherRoutes remote = new ResearcherRoutes(queue, intake, store, audit, host, routes, page);
     gateway = new ResearcherGateway(settings.server(), host, remote, audit, context::warn);
+    shared.start();
     thread.setDaemon(true);
     thread.start();
     if (settings.server().signed()) {
@@ -183,6 +189,7 @@ public final class RunManager implements AutoCloseable {
   @Override
   public void close() throws IOException {
     queue.close();
+    shared.close();
     if (gateway != null) {
       gateway.close();
     }

@@ -4,6 +4,7 @@ package anabranch.server.runs;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import anabranch.client.topic.KafkaConnection;
+import anabranch.job.sums.SumsJob;
 import anabranch.protocol.message.ProtocolVersion;
 import anabranch.server.runs.host.RunHost;
 import anabranch.server.runs.host.RunJobs;
@@ -79,6 +80,11 @@ class RequestsAndLockTest {
         new RunJobs() {
           @Override
           public Job start(Map<String, String> settings, Owner run, boolean hasBegun) {
+            throw new AssertionError("the manager's thread is not running");
+          }
+
+          @Override
+          public Job startShared(Map<String, String> settings, Owner owner, SumsJob job) {
             throw new AssertionError("the manager's thread is not running");
           }
 

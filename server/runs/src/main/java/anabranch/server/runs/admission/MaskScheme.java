@@ -57,7 +57,7 @@ final class MaskScheme {
 
   /** Asks the topics, because the run store has the open round only while the run has a job. */
   static boolean hasOpenRound(Run run, KafkaConnection admin) {
-    if (run.status().startedAt() == null) {
+    if (run.status().startedAt() == null || run.definition().sharesJob()) {
       return false;
     }
     try (AnnouncementReader plans = new AnnouncementReader(admin, run.topics())) {

@@ -31,6 +31,7 @@ import anabranch.server.runs.store.RunDefinition;
 import anabranch.server.runs.store.RunStore;
 import anabranch.server.runs.store.Submission;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -58,6 +59,7 @@ public record RunAdmission(
   public static final int MAX_ARCHIVE_BYTES = 800 << 10;
   private static final int MAX_OFFER_BYTES = 3_000;
   private static final int MAX_SITES = 500;
+  private static final int MAX_SUMMED_SITES = 256;
 
   private static final List<String> TASKS =
       List.of(
@@ -119,6 +121,10 @@ public record RunAdmission(
     }
     List<String> sites = sites(request);
     boolean trains = request.task().equals(RunDefinition.TRAINING);
+    require(
+        !request.sharesJob() || sites.size() <= MAX_SUMMED_SITES,
+        "exact totals are limited to %d sites: choose some",
+        MAX_SUMMED_SITES);
     RunProtection protection =
         RunProtection.choose(
             settings, request.settings(), sites.size(), trains, topics.membership().openers());
@@ -195,7 +201,11 @@ public record RunAdmission(
                 researcher == null ? Researcher.OPERATOR : researcher.name(),
                 upload,
                 request.statistics()),
-            null);
+            null,
+            request.sharesJob());
+    require(
+        !definition.sharesJob() || definition.asksInInput() && definition.openers().isEmpty(),
+        "this run needs a job of its own, perhaps because an unmasking server was just added: submit it again");
     RunQuestion.requireReadable(definition, request.input());
     definition = new RunSources(store).admit(definition, request.input(), researcher);
 
@@ -317,7 +327,9 @@ public record RunAdmission(
           String.join(", ", run.definition().sites()));
     }
     require(
-        run.trains() || !run.hasCompletedRound(),
+        run.trains()
+            || !run.hasCompletedRound()
+                && !(run.definition().sharesJob() && Files.exists(run.sums())),
         "run %d has sums of all its sites, and a sum without some would reveal their values: bring them back, or submit it again with --sites",
         run.id());
     MaskScheme.requireNoOpenSum(run, () -> MaskScheme.hasOpenRound(run, admin));

@@ -64,8 +64,8 @@ public final class RunIntake implements AutoCloseable {
   }
 
   /**
-   * Creates a run and its topics. The caller publishes the model, and then calls {@link
-   * RunQueue#enqueue}.
+   * Creates a run and its topics. Unless it shares a job, the caller publishes the model, and then
+   * calls {@link RunQueue#enqueue}.
    *
    * @param upload null for the operator
    */

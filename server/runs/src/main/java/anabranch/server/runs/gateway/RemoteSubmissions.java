@@ -65,7 +65,9 @@ record RemoteSubmissions(
               request.upload());
       int id = admitted.run().id();
       Topics topics = new Topics(admitted.run().federation());
-      publishAndEnqueue(queue, id, () -> upload.publish(host.admin(), topics));
+      if (!admitted.run().sharesJob()) {
+        publishAndEnqueue(queue, id, () -> upload.publish(host.admin(), topics));
+      }
       return Map.of("id", id, "warnings", admitted.warnings());
     } finally {
       // A server that is stopping keeps it for the repeated request.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs.host;
 
+import anabranch.job.sums.SumsJob;
 import anabranch.protocol.Internal;
 import anabranch.server.runs.store.FlinkStatus;
 import anabranch.server.runs.store.Run;
@@ -59,6 +60,13 @@ public interface RunJobs {
    * @param hasBegun whether a job of this run has published anything, so that it needs its state
    */
   Job start(Map<String, String> settings, Owner run, boolean hasBegun) throws Exception;
+
+  /**
+   * Starts the job that the questions to one set of sites share. It has no checkpoints.
+   *
+   * @param owner stands for the job itself, which {@link #cancel} ends
+   */
+  Job startShared(Map<String, String> settings, Owner owner, SumsJob job) throws Exception;
 
   /** Returns once the run has no job. Its checkpoints are kept. */
   void cancel(Owner run) throws Exception;

@@ -5,6 +5,7 @@ import anabranch.protocol.Internal;
 import anabranch.protocol.Topic;
 import anabranch.protocol.Topics;
 import anabranch.protocol.model.Digest;
+import anabranch.protocol.sums.SumTopics;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.stream.Stream;
@@ -28,6 +29,10 @@ public record RunNames(String federation) {
 
   public List<String> all(int run) {
     return Stream.concat(Stream.of(Topic.values()).map(of(run)::of), Stream.of(app(run))).toList();
+  }
+
+  public SumTopics shared(String id) {
+    return new SumTopics(federation + "-runs.sums-" + id);
   }
 
   public String inbox(String member) {

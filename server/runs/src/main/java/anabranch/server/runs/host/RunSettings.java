@@ -168,6 +168,12 @@ public final class RunSettings {
     return complete(Map.of(), serverConfig.federation() + "-runs-warm-up", null);
   }
 
+  /** Returns all keys of a shared job, which opens sealed records or plain ones. */
+  public Map<String, String> ofSharedJob(boolean isSealed) throws IOException {
+    return complete(
+        Map.of(PROTECTION, isSealed ? "sealed" : "plain"), serverConfig.federation(), null);
+  }
+
   private Map<String, String> complete(
       Map<String, String> settings, String federation, Openers openers) throws IOException {
     Map<String, String> all = new TreeMap<>(server);

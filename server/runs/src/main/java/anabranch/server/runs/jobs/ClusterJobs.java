@@ -6,6 +6,7 @@ import anabranch.job.Main;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.References;
 import anabranch.job.config.Secrets;
+import anabranch.job.sums.SumsJob;
 import anabranch.protocol.Internal;
 import anabranch.server.flink.FlinkRest;
 import anabranch.server.runs.host.RunJobs;
@@ -61,12 +62,33 @@ public record ClusterJobs(
   public Job start(Map<String, String> settings, Owner run, boolean hasBegun)
       throws IOException, InterruptedException {
     Map<String, String> login = login(settings);
-    Secrets secrets = new Secrets(login);
     Optional<String> job = newestJob(run);
-    String id =
-        job.isPresent() && !hasEnded(job.get())
-            ? job.get()
-            : submit(run, settings, login, newestCheckpoint(run), hasBegun);
+    if (job.isPresent() && !hasEnded(job.get())) {
+      return follow(job.get(), run, login);
+    }
+    Optional<String> checkpoint = newestCheckpoint(run);
+    RunJobs.requireState(checkpoint, hasBegun);
+    List<String> arguments = List.of("--set=checkpoint.dir=" + directory(run) + "/checkpoints");
+    return follow(submit(run, settings, login, Main.class, arguments, checkpoint), run, login);
+  }
+
+  @Override
+  public Job startShared(Map<String, String> settings, Owner owner, SumsJob job)
+      throws IOException {
+    Map<String, String> login = login(settings);
+    try {
+      return follow(
+          submit(owner, settings, login, SumsJob.class, job.arguments(), Optional.empty()),
+          owner,
+          login);
+    } finally {
+      // The next attempt is another job.
+      unanswered.remove(owner.uid());
+    }
+  }
+
+  private Job follow(String id, Owner run, Map<String, String> login) {
+    Secrets secrets = new Secrets(login);
     return new Job() {
       private FlinkStatus last = FlinkStatus.of("INITIALIZING");
 
@@ -167,23 +189,23 @@ public record ClusterJobs(
       Owner run,
       Map<String, String> settings,
       Map<String, String> login,
-      Optional<String> checkpoint,
-      boolean hasBegun)
+      Class<?> entry,
+      List<String> arguments,
+      Optional<String> checkpoint)
       throws IOException {
-    RunJobs.requireState(checkpoint, hasBegun);
     List<String> all = new ArrayList<>();
     Map<String, String> resolved = new TreeMap<>(settings);
     login.forEach(
         (name, value) -> resolved.put("kafka.properties." + name, References.quote(value)));
     RunSettings.lines(resolved).forEach(line -> all.add("--set=" + line));
-    all.add("--set=checkpoint.dir=" + directory(run) + "/checkpoints");
+    all.addAll(arguments);
     Map<String, Object> body = new HashMap<>();
     body.put(
         "jobId", unanswered.computeIfAbsent(run.uid(), uid -> new OwnJobs(flink, run).newId()));
     checkpoint.ifPresent(path -> body.put("savepointPath", path));
     defaultParallelism().ifPresent(each -> body.put("parallelism", each));
     try {
-      String job = flink.submit(jar, plugins, Main.class.getName(), all, body);
+      String job = flink.submit(jar, plugins, entry.getName(), all, body);
       unanswered.remove(run.uid());
       return job;
     } catch (FlinkRest.RefusedException e) {

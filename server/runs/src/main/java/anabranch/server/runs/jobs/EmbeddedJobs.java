@@ -2,6 +2,8 @@
 package anabranch.server.runs.jobs;
 
 import anabranch.job.FlinkPaths;
+import anabranch.job.config.FederationConfig;
+import anabranch.job.sums.SumsJob;
 import anabranch.local.DiskSpace;
 import anabranch.local.JobStart;
 import anabranch.local.LocalFederation;
@@ -18,10 +20,13 @@ import java.nio.file.Path;
 import java.util.Map;
 import java.util.Optional;
 import org.apache.flink.api.common.JobStatus;
+import org.apache.flink.streaming.api.environment.StreamExecutionEnvironment;
 
 /** Runs jobs on the Flink cluster of {@code serve}. */
 @Internal
 public final class EmbeddedJobs implements RunJobs {
+  private static final String FREE_SPACE = "Free some space, and the run continues";
+
   private final LocalFederation server;
   private final PrintWriter out;
   private boolean announced;
@@ -39,7 +44,7 @@ public final class EmbeddedJobs implements RunJobs {
   @Override
   public Job start(Map<String, String> settings, Owner owner, boolean hasBegun) throws Exception {
     Path checkpoints = owner.checkpoints();
-    DiskSpace disk = new DiskSpace(checkpoints, "Free some space, and the run continues");
+    DiskSpace disk = new DiskSpace(checkpoints, FREE_SPACE);
     requireSpace(disk);
     Optional<String> checkpoint = LocalFlink.newestCheckpoint(checkpoints.getParent());
     RunJobs.requireState(checkpoint, hasBegun);
@@ -50,6 +55,27 @@ public final class EmbeddedJobs implements RunJobs {
       run.close();
       throw e;
     }
+    return follow(run, disk);
+  }
+
+  @Override
+  public Job startShared(Map<String, String> settings, Owner owner, SumsJob job) throws Exception {
+    FederationConfig config = RunSettings.load(settings);
+    LocalFederation shared =
+        LocalFederation.of(servers -> config)
+            .on(config.kafka().bootstrapServers())
+            .on(server.startFlink())
+            .prepare();
+    try {
+      shared.submit(job.graph(StreamExecutionEnvironment.getExecutionEnvironment(), config));
+    } catch (Exception e) {
+      shared.close();
+      throw e;
+    }
+    return follow(shared, new DiskSpace(owner.checkpoints(), FREE_SPACE));
+  }
+
+  private Job follow(LocalFederation run, DiskSpace disk) {
     announce(run.webUi());
     RestartWatch restarts = new RestartWatch(run);
     return new Job() {

@@ -154,6 +154,9 @@ public final class RunQueue {
     if (!isWhole) {
       added.apply(new RunEvent.Deleted(named(Researcher.SERVER)));
       added.save();
+    } else if (run.definition().sharesJob()) {
+      // It has no model to wait for.
+      added.commit(new RunEvent.Enqueued());
     }
   }
 
@@ -270,6 +273,9 @@ public final class RunQueue {
   /** Starts or ends a drain. Returns the runs that still use the clusters. */
   public synchronized List<Integer> drain(boolean wanted) throws IOException {
     store.setDrained(wanted);
+    if (wanted) {
+      context.jobs().endIdle();
+    }
     wake();
     return active.values().stream()
         .filter(each -> each.hasSlot() || each.status().state() == State.ENDING)
@@ -343,7 +349,12 @@ public final class RunQueue {
     List<Run> offered = new ArrayList<>(outcome.all());
     offered.removeAll(outcome.done());
     Map<String, Inbox> inboxes =
-        Offers.of(offered, members.addressed(), members::group, context.researchers().get());
+        Offers.of(
+            offered,
+            members.addressed(),
+            members::group,
+            context.researchers().get(),
+            context.jobs()::turnOf);
     for (Map.Entry<String, Inbox> each : inboxes.entrySet()) {
       if (members.send(each.getKey(), each.getValue())) {
         wake();
@@ -392,6 +403,7 @@ public final class RunQueue {
 
   private void schedule() {
     if (store.isDrained()) {
+      context.jobs().endIdle();
       for (ActiveRun each : active.values()) {
         each.apply(new RunEvent.Interrupted(DRAINED));
         if (each.isReady()) {

@@ -117,7 +117,9 @@ public final class RunRoutes implements RunSource {
     Run run = store.get(id);
     // Its topics may go a moment after it has ended, and their readers must have closed by then.
     boolean isLive =
-        run.status().outcome() == null && run.status().state() != RunStatus.State.SUBMITTING;
+        run.status().outcome() == null
+            && run.status().state() != RunStatus.State.SUBMITTING
+            && !run.definition().sharesJob();
     return new Location(run.topics(), isLive, run.trains(), run.reports(), run.models());
   }
 

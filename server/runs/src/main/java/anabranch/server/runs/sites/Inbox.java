@@ -57,6 +57,7 @@ public record Inbox(
    * @param scheme {@code between-sites} if the sites mask among themselves; otherwise null
    * @param sites those that have not been left out; null if the inbox has no room for them yet
    * @param exposed the sites whose totals follow from this run and an earlier one without them
+   * @param shared null if the run has a job of its own
    */
   public record Offer(
       int id,
@@ -78,13 +79,16 @@ public record Inbox(
       @JsonInclude(JsonInclude.Include.NON_NULL) Map<String, String> encoding,
       @JsonInclude(JsonInclude.Include.NON_NULL) String scheme,
       @JsonInclude(JsonInclude.Include.NON_NULL) List<String> sites,
-      @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> exposed) {
+      @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> exposed,
+      @JsonInclude(JsonInclude.Include.NON_NULL) Shared shared) {
+
     static Offer of(
         Run run,
         List<String> readers,
         Map<String, String> encoding,
         List<String> sites,
-        List<String> exposed) {
+        List<String> exposed,
+        Shared shared) {
       RunDefinition fixed = run.definition();
       String state = run.status().state() == RunStatus.State.RUNNING ? RUNNING : "waiting";
       return new Offer(
@@ -107,9 +111,30 @@ public record Inbox(
           encoding,
           fixed.masksBetweenSites() ? fixed.effective().get(RunDefinition.SCHEME) : null,
           sites,
-          exposed);
+          exposed,
+          shared);
     }
   }
+
+  /**
+   * How a site takes part in a run that shares a job.
+   *
+   * @param isInline whether the run's input comes here, and not on a topic
+   * @param input in Base64; null unless the site needs it and the inbox has room
+   * @param turn null unless the job is ready for the run
+   */
+  @JsonInclude(JsonInclude.Include.NON_NULL)
+  public record Shared(boolean isInline, String input, Turn turn) {}
+
+  /**
+   * One turn of a run in a shared job.
+   *
+   * @param id random
+   * @param job the name with which its topics begin
+   * @param jobKey to which sites seal their records, or null
+   * @param stored how many sums the server had when the turn began
+   */
+  public record Turn(String id, String job, String jobKey, int stored) {}
 
   /**
    * @param openers the agreed public keys; null until every server has contributed, and in a group

@@ -2,15 +2,22 @@
 package anabranch.server.runs.sites;
 
 import anabranch.job.config.FederationConfig;
+import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
+import anabranch.protocol.message.Enrolment;
 import anabranch.server.runs.host.RunHost;
+import anabranch.server.runs.host.RunSettings;
 import anabranch.server.runs.store.Run;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedQueue;
 
 /** Reaches the members through their topics. */
@@ -64,6 +71,23 @@ public final class KafkaMembers implements Members, AutoCloseable {
   @Override
   public Member site(String name) {
     return topics.site(name);
+  }
+
+  /** Empty while a site is revoked, or has not reported its key. */
+  public Optional<SiteSet> sitesOf(Run run) {
+    Map<String, String> signing = new HashMap<>();
+    Set<String> principals = new HashSet<>();
+    for (String site : run.current().sites()) {
+      Optional<Enrolment> enrolled = topics.enrolment(site);
+      if (enrolled.isEmpty()) {
+        return Optional.empty();
+      }
+      signing.put(site, enrolled.get().key().toHex());
+      principals.addAll(topics.membership().principals(site, Role.SITE));
+    }
+    boolean isSealed = !run.definition().effective().get(RunSettings.PROTECTION).equals("plain");
+    return Optional.of(
+        new SiteSet(signing, topics.membership().hasAcls() ? principals : null, isSealed));
   }
 
   /** Any thread may call this. */

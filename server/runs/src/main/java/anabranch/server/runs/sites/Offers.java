@@ -6,7 +6,10 @@ import anabranch.server.runs.store.Provenance;
 import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunStatus;
+import java.io.IOException;
+import java.nio.file.Files;
 import java.util.ArrayList;
+import java.util.Base64;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
@@ -19,7 +22,10 @@ import java.util.function.Function;
 /** Builds the inboxes of the members. */
 @Internal
 public final class Offers {
-  /** For the readers and encodings in one inbox. Its other content takes up to 880 KB of 1 MiB. */
+  /**
+   * For the inputs, readers and encodings in one inbox. Its other content takes up to 880 KB of 1
+   * MiB.
+   */
   private static final int MAX_DESCRIPTION_BYTES = 150_000;
 
   /** For the runs' lists of sites in one inbox. */
@@ -32,6 +38,9 @@ public final class Offers {
   private final Map<String, Inbox> inboxes = new HashMap<>();
   private final Map<String, Integer> named = new HashMap<>();
   private final Map<String, Integer> described = new HashMap<>();
+
+  /** Those that fit, by the run's id and the site. */
+  private final Map<List<Object>, String> inputs = new HashMap<>();
 
   private Offers(Function<String, Optional<Inbox.Group>> groups, List<Researcher> researchers) {
     this.groups = groups;
@@ -47,26 +56,59 @@ public final class Offers {
       List<Run> runs,
       Collection<String> addressed,
       Function<String, Optional<Inbox.Group>> groups,
-      List<Researcher> researchers) {
+      List<Researcher> researchers,
+      Function<Run, Inbox.Turn> turns) {
     Offers offers = new Offers(groups, researchers);
     addressed.forEach(member -> offers.inboxes.put(member, Inbox.empty()));
-    runs.forEach(offers::add);
+    runs.forEach(offers::makeRoomForInput);
+    runs.forEach(run -> offers.add(run, turns.apply(run)));
     return offers.inboxes;
   }
 
-  private void add(Run run) {
+  /** A site keeps an input, so that takes its room only until the site has answered. */
+  private void makeRoomForInput(Run run) {
+    List<String> lacking =
+        run.current().sites().stream()
+            .filter(site ->
+                !run.status().sites().containsKey(site)
+                    || run.status().sites().get(site).mayLackInput())
+            .toList();
+    if (lacking.isEmpty() || !run.isInline() || !isOffered(run.status())) {
+      return;
+    }
+    String input;
+    try {
+      input = Base64.getEncoder().encodeToString(Files.readAllBytes(run.input()));
+    } catch (IOException e) {
+      // This must not hold up other runs. The sites report that they are waiting for it.
+      return;
+    }
+    for (String site : lacking) {
+      if (described.getOrDefault(site, 0) + input.length() <= MAX_DESCRIPTION_BYTES) {
+        described.merge(site, input.length(), Integer::sum);
+        inputs.put(List.of(run.id(), site), input);
+      }
+    }
+  }
+
+  private static boolean isOffered(RunStatus status) {
+    return status.outcome() == null || status.hasCompleted();
+  }
+
+  private void add(Run run, Inbox.Turn turn) {
     RunStatus status = run.status();
-    Inbox.Offer brief = Inbox.Offer.of(run, null, null, null, List.of());
+
     List<String> sites = run.current().sites();
     List<String> exposed = exposedIn(run);
-    Inbox.Offer listed = Inbox.Offer.of(run, null, null, sites, exposed);
-    Inbox.Offer whole = Inbox.Offer.of(run, readersOf(run), encodingOf(run), sites, exposed);
+
+    Inbox.Offer whole = Inbox.Offer.of(run, readersOf(run), encodingOf(run), sites, exposed, null);
+    boolean isInline = run.isInline();
     int siteBytes = bytesOf(sites) + bytesOf(exposed);
     int bytes = descriptionBytes(whole);
     for (String member : run.current().members()) {
       Inbox inbox = inboxes.get(member);
       boolean isSite = run.definition().sites().contains(member);
-      boolean isOffered = status.outcome() == null || status.hasCompleted();
+      boolean isOffered = isOffered(status);
       if (status.resumableUntil() != null) {
         inbox.suspended().add(run.definition().uid());
         isOffered = false;
@@ -79,7 +121,20 @@ public final class Offers {
         boolean isListed = isSite && named.merge(member, siteBytes, Integer::sum) <= MAX_SITE_BYTES;
         boolean isDescribed =
             isListed && described.merge(member, bytes, Integer::sum) <= MAX_DESCRIPTION_BYTES;
-        inbox.runs().add(isDescribed ? whole : isListed ? listed : brief);
+        Inbox.Shared shared =
+            run.definition().sharesJob()
+                ? new Inbox.Shared(isInline, inputs.get(List.of(run.id(), member)), turn)
+                : null;
+        inbox
+            .runs()
+            .add(
+                Inbox.Offer.of(
+                    run,
+                    isDescribed ? whole.readers() : null,
+                    isDescribed ? whole.encoding() : null,
+                    isListed ? sites : null,
+                    isListed ? exposed : List.of(),
+                    shared));
         groups.apply(status.group()).ifPresent(keys -> inbox.groups().put(status.group(), keys));
         Provenance used = status.provenance().get(member);
         if (used != null) {

@@ -76,9 +76,14 @@ public final class RunTopics implements AutoCloseable {
   }
 
   public void create(Run run, FederationConfig config, Submission request) throws IOException {
+    if (run.isInline()) {
+      return;
+    }
     int replicas = server.kafka().replicationFactor();
-    List<TopicSettings> table =
-        new ArrayList<>(ConfiguredTopics.of(config, run.topics(), replicas));
+    List<TopicSettings> table = new ArrayList<>();
+    if (!run.definition().sharesJob()) {
+      table.addAll(ConfiguredTopics.of(config, run.topics(), replicas));
+    }
     table.add(Mailboxes.compacted(names.app(run.id()), replicas));
     setup.createMissing(table);
     mailboxes.awaitWritable(names.app(run.id()));
@@ -118,12 +123,13 @@ public final class RunTopics implements AutoCloseable {
       Role role = run.definition().sites().contains(member) ? Role.SITE : Role.OPENER;
       all.putAll(admitToMailbox(member, role));
     }
-    if (!all.equals(granted.get(run.id()))) {
+    if (!run.isInline() && !all.equals(granted.get(run.id()))) {
       setRights(possibleRights(run), rightsOf(run, all));
       granted.put(run.id(), all);
     }
-    if (run.status().state() == RunStatus.State.QUEUED
-        || run.status().state() == RunStatus.State.RUNNING) {
+    if (!run.definition().sharesJob()
+        && (run.status().state() == RunStatus.State.QUEUED
+            || run.status().state() == RunStatus.State.RUNNING)) {
       enrol(run);
     }
   }
@@ -131,7 +137,9 @@ public final class RunTopics implements AutoCloseable {
   private Map<String, List<Right>> rightsOf(Run run, Map<String, Role> members) {
     Map<String, List<Right>> rights = new HashMap<>();
     members.forEach((user, role) -> {
-      rights.put(user, new ArrayList<>(role.rights(run.topics())));
+      rights.put(
+          user,
+          new ArrayList<>(run.definition().sharesJob() ? List.of() : role.rights(run.topics())));
       if (role == Role.SITE) {
         rights.get(user).add(right(AclOperation.READ, names.app(run.id())));
       }
@@ -152,6 +160,9 @@ public final class RunTopics implements AutoCloseable {
 
   /** Rights on the whole cluster are not a run's to give or take. */
   private static List<Right> ofParty(Run run, Party party) {
+    if (run.definition().sharesJob()) {
+      return List.of();
+    }
     List<Right> rights = new ArrayList<>(RightsTable.of(run.topics(), party));
     rights.removeIf(right -> right.resource().resourceType() == ResourceType.CLUSTER);
     if (party == Party.JOB
@@ -218,8 +229,10 @@ public final class RunTopics implements AutoCloseable {
   }
 
   void delete(Run run) {
-    setup.deleteNamed(names.all(run.id()));
-    setRights(possibleRights(run), Map.of());
+    if (!run.isInline()) {
+      setup.deleteNamed(names.all(run.id()));
+      setRights(possibleRights(run), Map.of());
+    }
     granted.remove(run.id());
     rosters.remove(run.id());
   }

@@ -22,6 +22,8 @@ public record Run(Path folder, RunDefinition definition, RunStatus status) {
   static final String INPUT = "input.json";
   public static final String RESULT = "result.json";
 
+  private static final int MAX_INLINE_BYTES = 48 << 10;
+
   public static Run read(Path folder) throws IOException {
     return new Run(
         folder,
@@ -68,6 +70,18 @@ public record Run(Path folder, RunDefinition definition, RunStatus status) {
 
   public Path reports() {
     return folder.resolve("reports.jsonl");
+  }
+
+  /** A run that shares a job has this file once all its sites have joined. */
+  public Path sums() {
+    return folder.resolve("sums.bin");
+  }
+
+  /** Whether its input travels in the sites' inboxes, so that it needs no topic at all. */
+  public boolean isInline() {
+    return definition.sharesJob()
+        && !definition.hasApp()
+        && input().toFile().length() <= MAX_INLINE_BYTES;
   }
 
   /** The decoded totals of a statistics or evaluation run, which the Python package writes. */

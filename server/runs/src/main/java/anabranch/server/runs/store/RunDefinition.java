@@ -26,6 +26,7 @@ import java.util.stream.Stream;
  * @param effective every key with its value, without secrets
  * @param origin null for a run of release 0.3
  * @param lineage null unless it {@link #hasSources}. Releases 0.3 and 0.4 have stored none
+ * @param sharesJob whether it uses the shared job of its sites, and so has no rounds and no model
  */
 @Internal
 public record RunDefinition(
@@ -44,7 +45,8 @@ public record RunDefinition(
     String from,
     String submittedAt,
     @JsonInclude(JsonInclude.Include.NON_NULL) Origin origin,
-    @JsonInclude(JsonInclude.Include.NON_NULL) Lineage lineage) {
+    @JsonInclude(JsonInclude.Include.NON_NULL) Lineage lineage,
+    @JsonInclude(JsonInclude.Include.NON_DEFAULT) boolean sharesJob) {
 
   /**
    * @param upload the id that a researcher's command has chosen, or null for the operator's run
@@ -204,7 +206,8 @@ public record RunDefinition(
         from,
         submittedAt,
         origin,
-        traced);
+        traced,
+        sharesJob);
   }
 
   /** The app's own settings. */

@@ -107,6 +107,11 @@ public record SiteState(
     return "consent".equals(code);
   }
 
+  /** Whether the site may not have the run's input. */
+  public boolean mayLackInput() {
+    return is(Kind.UNANSWERED) || "input".equals(code);
+  }
+
   /** A failure, or an error after which the site tries again. */
   public Optional<String> error() {
     boolean isSetback = code == null ? SETBACK.matcher(detail).find() : code.equals("setback");

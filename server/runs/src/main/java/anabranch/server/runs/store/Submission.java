@@ -18,6 +18,7 @@ import java.util.Map;
  * @param from the result that the initial weights come from, or null
  * @param statistics the run whose result is the input, or null
  * @param protocol of the submitter's package; 0 up to release 0.5
+ * @param sharesJob whether no model follows, because the run is to use the shared job of its sites
  */
 @Internal
 public record Submission(
@@ -30,7 +31,23 @@ public record Submission(
     Map<String, String> settings,
     String from,
     Integer statistics,
-    int protocol) {
+    int protocol,
+    boolean sharesJob) {
+
+  /** A run with a job of its own. */
+  public Submission(
+      String task,
+      byte[] input,
+      String app,
+      byte[] archive,
+      List<String> signatures,
+      List<String> sites,
+      Map<String, String> settings,
+      String from,
+      Integer statistics,
+      int protocol) {
+    this(task, input, app, archive, signatures, sites, settings, from, statistics, protocol, false);
+  }
 
   /**
    * Sites check their questions too. Refusing here tells the submitter before any site is asked.

@@ -4,7 +4,6 @@ package anabranch.server.runs.watch;
 import anabranch.server.runs.store.PythonDecoder;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunStatus;
-import anabranch.server.runs.store.Scores;
 import java.io.IOException;
 
 /**
@@ -19,13 +18,14 @@ final class AnalysisVerdict {
    *
    * @param digest of the final model, which has been stored with the sums
    */
-  static String failureOf(Run run, Scores scores, String digest) throws IOException {
+  static String failureOf(Run run, boolean hasTotals, boolean hasError, String digest)
+      throws IOException {
     if (!run.definition().runsProgramOfSums()
         || run.status().outcome() != RunStatus.State.FINISHED
-        || scores.hasTotals() && !scores.hasError()) {
+        || hasTotals && !hasError) {
       return null;
     }
-    if (!scores.hasTotals()) {
+    if (!hasTotals) {
       return "the run was ended before its sums were complete: submit it again";
     }
     if (!run.definition().needsAppToDecode() && PythonDecoder.decode(run, digest).isEmpty()) {

@@ -11,8 +11,10 @@ import anabranch.protocol.message.RunCommand;
 import anabranch.server.runs.host.RunHost;
 import anabranch.server.runs.host.RunJobs;
 import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.sites.Inbox;
 import anabranch.server.runs.sites.KeyGroups;
 import anabranch.server.runs.sites.Mailboxes;
+import anabranch.server.runs.store.Problems;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunEvent;
 import anabranch.server.runs.store.RunStatus;
@@ -23,6 +25,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Future;
 import org.apache.flink.util.FileUtils;
@@ -31,16 +34,39 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 /** Controls real jobs. Whatever the queue must not wait for gets a thread of its own. */
 @Internal
 public record FlinkJobs(
-    RunHost host, RunSettings settings, KeyGroups keys, ExecutorService threads, PrintWriter out)
+    RunHost host,
+    RunSettings settings,
+    KeyGroups keys,
+    SharedJobs shared,
+    ExecutorService threads,
+    PrintWriter out)
     implements Jobs {
 
   @Override
   public Watch watch(Run run) {
-    return JobWatch.start(this, run, keys.openers(run));
+    if (run.definition().sharesJob()) {
+      return shared.watch(run);
+    }
+    Watch own = JobWatch.start(this, run, keys.openers(run));
+    shared.makeRoomFor(own);
+    return own;
+  }
+
+  @Override
+  public Inbox.Turn turnOf(Run run) {
+    return shared.turnOf(run);
+  }
+
+  @Override
+  public void endIdle() {
+    shared.endIdle();
   }
 
   @Override
   public Future<?> cancel(Run run) {
+    if (run.definition().sharesJob()) {
+      return CompletableFuture.completedFuture(null);
+    }
     return threads.submit(() -> {
       host.jobs().cancel(owner(run));
       return null;
@@ -53,6 +79,9 @@ public record FlinkJobs(
       if (run.status().startedAt() == null || run.status().isDeleted()) {
         return new RunEvent.Archived(null, null, false);
       }
+      if (run.definition().sharesJob()) {
+        return archiveShared(run);
+      }
       List<String> warnings = new ArrayList<>();
       RunArchive archive = new RunArchive(run, host.admin());
       List<Rollback> rollbacks = archive.rollbacks(run.status().rollbacks());
@@ -60,10 +89,23 @@ public record FlinkJobs(
       warnings.forEach(text -> warn(run, text));
       Scores scores = new Scores(run);
       scores.refresh();
-      String failure = AnalysisVerdict.failureOf(run, scores, result.digest());
+      String failure =
+          AnalysisVerdict.failureOf(run, scores.hasTotals(), scores.hasError(), result.digest());
       return new RunEvent.Archived(
           result, scores.tally(rollbacks), scores.hasTotals(), warnings, failure);
     });
+  }
+
+  /** Its sums have been stored as they came. */
+  private static RunEvent.Archived archiveShared(Run run) throws IOException {
+    StoredSums sums = StoredSums.read(run);
+    String digest = sums.newest().toHex();
+    return new RunEvent.Archived(
+        new RunStatus.Result(sums.count(), digest, null),
+        null,
+        sums.isComplete(),
+        List.of(),
+        AnalysisVerdict.failureOf(run, sums.isComplete(), sums.hasError(), digest));
   }
 
   void warn(Run run, String text) {
@@ -72,7 +114,9 @@ public record FlinkJobs(
 
   @Override
   public boolean isPaused(Run run) {
-    return run.status().startedAt() != null && pause(run).isPresent();
+    return run.status().startedAt() != null
+        && !run.definition().sharesJob()
+        && pause(run).isPresent();
   }
 
   @Override
@@ -98,6 +142,10 @@ public record FlinkJobs(
 
   @Override
   public void startNextFrom(String savepoint, Run run) throws IOException {
+    Problems.require(
+        !run.definition().sharesJob(),
+        "run %d needs no savepoint: resume it without one",
+        run.id());
     host.jobs().startNextFrom(savepoint, owner(run));
   }
 

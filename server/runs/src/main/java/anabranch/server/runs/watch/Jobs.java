@@ -2,6 +2,7 @@
 package anabranch.server.runs.watch;
 
 import anabranch.protocol.Internal;
+import anabranch.server.runs.sites.Inbox;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunEvent;
 import java.io.IOException;
@@ -15,6 +16,14 @@ import java.util.concurrent.Future;
 public interface Jobs {
   /** Starts a run's job, or finds it running. */
   Watch watch(Run run);
+
+  /** Null unless the run is being watched in a shared job that is ready for it. */
+  default Inbox.Turn turnOf(Run run) {
+    return null;
+  }
+
+  /** Has the shared jobs end that no run is using. */
+  default void endIdle() {}
 
   /** Completes once the run has no job. Its checkpoints are kept. */
   Future<?> cancel(Run run);

@@ -70,7 +70,7 @@ class AttendanceTest {
             new RunEvent.SitesSeen(states, Set.of()));
 
     Inbox.Offer offer =
-        Offers.of(List.of(run), states.keySet(), id -> Optional.empty(), null)
+        Offers.of(List.of(run), states.keySet(), id -> Optional.empty(), null, any -> null)
             .get("c")
             .runs()
             .getFirst();

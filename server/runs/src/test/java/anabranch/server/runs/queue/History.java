@@ -251,7 +251,8 @@ final class History {
         who == null
             ? new RunDefinition.Origin(Researcher.OPERATOR, null, statistics)
             : new RunDefinition.Origin(who.name(), "upload", statistics),
-        null);
+        null,
+        false);
   }
 
   /** A crash ends whatever the command has interrupted too. */

@@ -106,7 +106,8 @@ class RunStoreTest {
   }
 
   private static Inbox inbox(Run run) {
-    return Offers.of(List.of(run), run.definition().members(), id -> Optional.empty(), null)
+    return Offers.of(
+            List.of(run), run.definition().members(), id -> Optional.empty(), null, any -> null)
         .get("north");
   }
 

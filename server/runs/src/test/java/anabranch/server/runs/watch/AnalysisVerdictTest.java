@@ -50,7 +50,7 @@ class AnalysisVerdictTest {
         "{\"outcome\": \"COMPLETED\", \"modelVersion\": 1, \"metrics\": {" + metrics + "}}\n");
     Scores scores = new Scores(run);
     scores.refresh();
-    String failure = AnalysisVerdict.failureOf(run, scores, "");
+    String failure = AnalysisVerdict.failureOf(run, scores.hasTotals(), scores.hasError(), "");
     RunEvent event =
         new RunEvent.Archived(null, scores.tally(), scores.hasTotals(), List.of(), failure);
     return TestRuns.after(run, event).status();
