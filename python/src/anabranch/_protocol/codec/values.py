@@ -189,6 +189,8 @@ def unpack_affine(fields: dict[str, Any], data: bytes, count: int) -> Words:
 
 def pack(words: Words, bits: int) -> bytes:
     """Numbers of so many bits, the lowest first."""
+    if bits == 16:
+        return words.astype("<u2").tobytes()
     size = bytes_for(len(words) * bits)
     if bits in (1, 2, 4, 8):
         packed: Words = np.zeros(size * 8 // bits, np.uint8)
@@ -204,6 +206,8 @@ def pack(words: Words, bits: int) -> bytes:
 
 def unpack(data: bytes, bits: int, count: int) -> Words:
     """The way back."""
+    if bits in (8, 16):
+        return np.frombuffer(data, f"<u{bits // 8}", count).astype("<u2")
     each = np.zeros((count, 16), np.uint8)
     stream = np.unpackbits(np.frombuffer(data, np.uint8), count=count * bits, bitorder="little")
     each[:, :bits] = stream.reshape(count, bits)

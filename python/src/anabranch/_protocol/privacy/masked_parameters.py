@@ -23,7 +23,7 @@ from anabranch._protocol.wire.records import Fields
 WORD_BITS = 27  # two such words for each element of the longest segment fit one Kafka record
 SMALL_SEGMENT = 4096  # segments up to this length, such as biases and small models, get four words
 AUTOMATIC = 64  # the exponent by which a plan leaves each segment the range of its width
-RUN = 4096  # values that are converted at a time, so that temporary arrays stay small
+RUN = 8000  # values that are converted at a time, so that temporary arrays stay small
 Doubles = npt.NDArray[np.float64]
 
 
@@ -69,20 +69,24 @@ class MaskedParameters:
         # Without the dither, the low digits of a sum would show the changes that are far smaller than others.
         dither = KeyStream(derive(key, "dither", self._index))
         factor = weight / self._total_weight * self._scale
-        runs = np.zeros((self._words, len(changes) + 1), np.int32)  # a last 0 shows a wrong mask
+        runs = np.zeros((self._words, len(changes) + 1), np.uint32)  # a last 0 shows a wrong mask
         for at in range(0, len(changes), RUN):
             some = changes[at:at + RUN]
-            units = np.rint((1 + dither.take(len(some), "<i4") * 2.0**-57) * some * factor)
+            units = dither.take(len(some), "<i4") * 2.0**-57
+            units += 1
+            units *= some
+            units *= factor
+            np.rint(units, out=units)
             for word, run in enumerate(runs, 1):
                 run[at:at + len(some)] = self._remainders(units, masks.prime(WORD_BITS, word))
         for word, run in enumerate(runs, 1):
-            run[:] = masks.masked(run, seeds, WORD_BITS, self._plan_id, self._index, word)
+            masks.mask_in_place(run, seeds, WORD_BITS, self._plan_id, self._index, word)
         return pack(runs.ravel(), WORD_BITS)
 
     def _remainders(self, units: Doubles, prime: int) -> Numbers:
         """Both ways are exact. The second is much faster, but four words exceed an int64."""
         if self._words > 2:
-            return np.fmod(units, prime).astype(np.int64)
+            return np.fmod(units, prime).astype(np.int64) % prime
         integers = units.astype(np.int64)
         return integers - integers // prime * prime
 

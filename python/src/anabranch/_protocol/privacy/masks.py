@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import hmac
+import itertools
 import math
 from typing import Iterable, Mapping
 
@@ -17,6 +18,8 @@ from anabranch._protocol.privacy.keys import KeyStream, derive
 from anabranch._protocol.wire.records import Fields, Records
 
 HEADROOM = 8  # honest sums fill a quarter of the range
+DRAWS = 7 * RUN  # at a time, which take less than 64 KiB
+Words = npt.NDArray[np.uint32]
 
 
 def bound(bits: int, contributors: int) -> int:
@@ -51,23 +54,41 @@ class _Subtracted(bytes):
 def masked(numbers: npt.NDArray[np.signedinteger], seeds: Iterable[bytes], bits: int, plan_id: int,
            segment: int, word: int = 0) -> Numbers:
     """The numbers of a segment with the mask of each seed; word: of a wide number, from 1."""
-    p, low = np.uint32(prime(bits, word)), np.uint32(2**bits - 1)
-    is_small = -int(p) <= numbers.min(initial=0) and numbers.max(initial=0) < p
-    # In unsigned words, the smaller of x and x ± p is the one that has not wrapped around. That is several
-    # times as fast as a division.
-    total = (numbers if is_small else numbers % int(p)).astype(np.uint32)
-    np.minimum(total, total + p, out=total)
-    for each in seeds:
-        stream, done = KeyStream(derive(each, "mask", plan_id, segment, *([word] if word else []))), 0
-        while done < len(total):
-            drawn = stream.take(min(4 * RUN, len(total) - done), "<u4") & low
-            if drawn.max() >= p:
-                drawn = drawn[drawn < p]
-            run = total[done:done + len(drawn)]
-            run += np.subtract(p, drawn, out=drawn) if isinstance(each, _Subtracted) else drawn
-            np.minimum(run, np.subtract(run, p, out=drawn), out=run)
-            done += len(drawn)
+    p = prime(bits, word)
+    is_small = -p <= numbers.min(initial=0) and numbers.max(initial=0) < p
+    total = (numbers if is_small else numbers % p).astype(np.uint32)
+    # In unsigned words, the smaller of x and x + p is the one that has not wrapped around.
+    np.minimum(total, total + np.uint32(p), out=total)
+    mask_in_place(total, seeds, bits, plan_id, segment, word)
     return total.astype(np.int64)
+
+
+def mask_in_place(total: Words, seeds: Iterable[bytes], bits: int, plan_id: int, segment: int, word: int
+                  ) -> None:
+    """Like `masked`, for words that are below the prime already."""
+    p = prime(bits, word)
+    # A word holds several masks, so it is reduced only once for all of them.
+    for some in itertools.batched(seeds, 2**32 // p - 1, strict=False):
+        for each in some:
+            stream = KeyStream(derive(each, "mask", plan_id, segment, *([word] if word else [])))
+            _apply(total, stream, bits, p, np.subtract if isinstance(each, _Subtracted) else np.add)
+        offset = np.uint32(p * sum(isinstance(each, _Subtracted) for each in some))
+        for at in range(0, len(total), DRAWS):
+            run = total[at:at + DRAWS]
+            run += offset
+            run -= run // np.uint32(p) * np.uint32(p)  # several times as fast as the remainder
+
+
+def _apply(total: Words, stream: KeyStream, bits: int, p: int, operation: np.ufunc) -> None:
+    """Adds or subtracts one mask, modulo 2^32."""
+    done, low = 0, np.uint32(2**bits - 1)
+    while done < len(total):
+        drawn = stream.take(min(DRAWS, len(total) - done), "<u4") & low
+        if drawn.max() >= p:
+            drawn = drawn[drawn < p]
+        run = total[done:done + len(drawn)]
+        operation(run, drawn, out=run)
+        done += len(drawn)
 
 
 def opened(total: Numbers, answers: Mapping[int, Numbers], bits: int, word: int = 0) -> Numbers:

@@ -2,6 +2,7 @@
 package anabranch.protocol.codec;
 
 import anabranch.protocol.Bytes;
+import anabranch.protocol.Internal;
 
 /**
  * Values that the job cannot read: masked whole numbers or ciphertext, as the plan's protection
@@ -58,21 +59,19 @@ public record Hidden() implements ValueCode {
   /** The first numbers of what was {@linkplain #pack packed}. */
   public static long[] unpack(Bytes bytes, int count, int bits) {
     long[] numbers = new long[count];
-    long low = (1L << bits) - 1;
-    byte[] array = bytes.array();
-    int at = bytes.offset();
-    int end = at + bytes.length();
-    long pending = 0;
-    int filled = 0;
     for (int i = 0; i < count; i++) {
-      for (; filled < bits; filled += Byte.SIZE) {
-        pending |= (at < end ? array[at++] & 0xffL : 0) << filled;
-      }
-      numbers[i] = pending & low;
-      pending >>>= bits;
-      filled -= bits;
+      numbers[i] = numberAt(bytes, i, bits);
     }
     return numbers;
+  }
+
+  /** One number of what was packed. Bits beyond the end count as 0. */
+  @Internal
+  public static long numberAt(Bytes bytes, int index, int bits) {
+    long bit = (long) index * bits;
+    int from = bytes.offset() + (int) (bit >>> 3);
+    long word = Payload.word(bytes.array(), from, bytes.offset() + bytes.length());
+    return word >>> (bit & 7) & (1L << bits) - 1;
   }
 
   /** Bytes of so many packed numbers. */

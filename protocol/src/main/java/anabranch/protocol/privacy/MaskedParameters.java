@@ -158,7 +158,6 @@ public final class MaskedParameters {
 
   private void add(long[][] sum, Bytes payload, int[] positions, IntFunction<Long> factorOfWord) {
     int count = positions.length;
-    long[] sent = Hidden.unpack(payload, words * (count + 1), WORD_BITS);
     for (int word = 0; word < words; word++) {
       Modulus modulus = new Modulus(WORDS.get(word).prime());
       long factor = factorOfWord.apply(word);
@@ -167,7 +166,8 @@ public final class MaskedParameters {
       for (int i = 0; i <= count; i++) {
         int at = i < count ? positions[i] : lanes.length - 1;
         long before = lanes[at] >>> shift & LANE;
-        long after = modulus.reduce(before + factor * sent[word * (count + 1) + i]);
+        long sent = Hidden.numberAt(payload, word * (count + 1) + i, WORD_BITS);
+        long after = modulus.reduce(before + factor * sent);
         lanes[at] += after - before << shift;
       }
     }

@@ -187,10 +187,15 @@ public final class Masks {
    * @param factor between −p and p
    */
   public void add(long[] sum, SegmentUpdate update, long factor) {
-    long[] numbers = multiples(update.values(), update.count(), factor);
     int[] drawn = update.indexCode() instanceof Seeded seeded ? seeded.draw(sum.length) : null;
-    for (int i = 0; i < numbers.length; i++) {
-      sum[drawn == null ? i : drawn[i]] += numbers[i];
+    Bytes packed = update.values();
+    Modulus modulus = new Modulus(prime);
+    long sign = Long.signum(factor);
+    long size = Math.abs(factor);
+    for (int i = 0; i < update.count(); i++) {
+      long number = Hidden.numberAt(packed, i, bits);
+      sum[drawn == null ? i : drawn[i]] +=
+          sign * (size == 1 ? number : modulus.reduce(size * number));
     }
   }
 
