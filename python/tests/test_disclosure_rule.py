@@ -241,6 +241,16 @@ class Study:
         for _, rows in used.groupby(terms[1]) if terms[1] != "lab" else ():
             self.counted(f"term {terms[1]}", len(rows), rows, is_remainder=terms[1] == "flag")
 
+    def imputed(self, where, criterion):
+        result, used = self.analysis({"kind": "glm", "family": "gaussian", "outcome": "cost",
+                                      "terms": ["age", "lab"], "missing": {"impute": 5}}, where, criterion,
+                                     [])
+        gaps = used[used["lab"].isna()]
+        for row in result._document.get("imputed", ()):
+            self.counted("imputed", None if row["missing"] == "suppressed" else row["missing"], gaps)
+            assert row["draws"] == 1 or len(gaps) >= self.least
+        assert "imputed" in result._document or not len(gaps)
+
     def cox(self, where, criterion):
         result, used = self.analysis({"kind": "cox", "time": "days", "event": "died", "terms": ["lab"]},
                                      where,
@@ -273,7 +283,7 @@ class Study:
 def test_every_number_is_exact_and_rests_on_enough_rows_alone_and_as_a_difference(tmp_path, seed):
     study, answered = Study(tmp_path, seed), 0
     kinds = [study.statistics, study.table_one, study.curves, study.regression, study.cox, study.trees,
-             study.weighted_table, study.balance]
+             study.weighted_table, study.balance, study.imputed]
     for index in study.random.permutation(2 * len(kinds)):
         try:
             kinds[index % len(kinds)](*CRITERIA[study.random.integers(len(CRITERIA))])

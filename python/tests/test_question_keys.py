@@ -21,6 +21,7 @@ QUESTIONS = [
      "ya"),
     ({"kind": "table1", "columns": ["a", "b"]}, "ab"),
     ({"kind": "glm", "family": "binomial", "outcome": "y", "terms": ["t"], "marginal": "t",
+      "missing": {"impute": 5},
       "weights": {"propensity": {"treatment": "t", "terms": ["a:b", "@site"], "trim": 0.1}}}, "ytab"),
     ({"kind": "app", "columns": ["a"]}, "a")]
 

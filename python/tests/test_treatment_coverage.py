@@ -7,7 +7,16 @@ import functools
 import numpy as np
 import pytest
 from analysis_sites import seats
-from treatment_study import CATEGORIES, CONFOUNDERS, LOG_HAZARD_RATIO, pooled, propensity, tables
+from treatment_study import (
+    CATEGORIES,
+    CONFOUNDERS,
+    LOG_HAZARD_RATIO,
+    LOG_ODDS_RATIO,
+    pooled,
+    propensity,
+    tables,
+    with_gaps,
+)
 
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
@@ -30,7 +39,7 @@ def fitted(sites, given, limits):
 
     def program(table, seat):
         rows = Rows({name: (table[name].map(CODES) if name == "ward" else table[name]).to_numpy(float)
-                     for name in analysis.columns})
+                     for name in analysis.columns if name != "@site"})
         return (yield from kinds.program(analysis, rows, (yield from limits.agree(seat))))
 
     programs, totals = [program(sites[name], seat) for name, seat in seats(sites).items()], None
@@ -105,9 +114,22 @@ def curve(sites):
     return {"survival": row["low"] <= truth <= row["high"]}
 
 
+def imputed(sites):
+    given = DEATH | {"terms": ["treated", *CONFOUNDERS], "categories": CATEGORIES, "missing": {"impute": 5}}
+    result = fitted(with_gaps(sites), given, NO_LIMITS)
+    return {name: result.conf_int().loc[name, 0] <= truth <= result.conf_int().loc[name, 1]
+            for name, truth in (("treated[T.1]", LOG_ODDS_RATIO), ("lab", 0.7), ("ward[T.burns]", -0.5))}
+
+
+def imputed_and_weighted(sites):
+    return of_risks(fitted(with_gaps(sites), DEATH | {"terms": ["treated"], "missing": {"impute": 5}}
+                           | propensity(), NO_LIMITS))
+
+
 @pytest.mark.parametrize("study",
                          [weighted, treated_with_a_wrong_outcome_model, with_a_wrong_propensity_model,
-                                   standardized, hazard_without_an_effect, curve])
+                                   standardized, hazard_without_an_effect, curve, imputed,
+                          imputed_and_weighted])
 def test_intervals_cover_the_truth(study):
     covered = collections.Counter()
     for seed in range(1, REPETITIONS + 1):

@@ -36,6 +36,17 @@ def tables(seed, sizes=None, site_effect=0.0):
     return found
 
 
+def with_gaps(sites, outcome="died"):
+    """A fifth to a half of two columns is missing, depending on the treatment and the outcome."""
+    found = {}
+    for name, rows in sites.items():
+        random = np.random.default_rng(int(1e6 * rows["score"].sum()))
+        share = 0.1 + 0.4 * (rows[outcome] == 0) * rows["treated"] + 0.1 * rows[outcome]
+        found[name] = rows.assign(lab=rows["lab"].mask(random.random(len(rows)) < share),
+                                  ward=rows["ward"].mask(random.random(len(rows)) < 0.2))
+    return found
+
+
 def pooled(sites):
     return pd.concat(sites.values(), ignore_index=True)
 

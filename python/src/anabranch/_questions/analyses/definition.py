@@ -164,6 +164,19 @@ class Analysis:
         return self.options.get("marginal") or treatment
 
     @property
+    def imputations(self) -> int:
+        return int(missing["impute"]) if isinstance(missing := self.options.get("missing"), dict) else 0
+
+    @property
+    def imputable(self) -> list[str]:
+        """The columns whose gaps are imputed. A linear imputation would flatten a spline or a square."""
+        terms = [*self.terms, *(self.propensity_model().terms if self.propensity else ())]
+        kept = {SITE, self.marginal, (self.propensity or {}).get("treatment"), *self.strata,
+                *self._auxiliary.values(), *(name for term in terms for name in term if term.count(name) > 1)}
+        return [name for name in dict.fromkeys(itertools.chain(*terms))
+                if self.imputations and name not in kept and not self.preparation.knots(name)]
+
+    @property
     def strata(self) -> set[str]:
         """The columns within whose values a Cox model compares rows."""
         return {SITE,
@@ -383,6 +396,15 @@ def _column_or_propensity(value: Any) -> str | Document:
     return {"propensity": found}
 
 
+def _missing(keys: Keys) -> Document:
+    def convert(value: Any) -> Document:
+        if not (isinstance(value, Mapping) and list(value) == ["impute"]):
+            raise ValueError("a number of imputations, as in {impute: 20}")
+        return {"impute": Keys(value, "missing", "missing.").take("impute", number_in(5, 100, True))}
+
+    return _stated(missing=keys.take("missing", convert, None))
+
+
 def _glm(keys: Keys) -> Document:
     # Classical errors are wrong for sampling and propensity weights.
     errors, cluster = _errors(keys, "robust" if keys.given.get("weights") else "classical")
@@ -391,7 +413,7 @@ def _glm(keys: Keys) -> Document:
     return {"family": keys.take("family", one_of(FAMILIES)), "outcome": keys.take("outcome", as_name),
             "terms": keys.take("terms", as_names), "offset": keys.take("offset", as_name, None),
             "errors": errors, "cluster": cluster, **_weights(keys),
-            **_stated(marginal=keys.take("marginal", as_name, None))}
+            **_stated(marginal=keys.take("marginal", as_name, None)), **_missing(keys)}
 
 
 def _cox(keys: Keys) -> Document:
@@ -406,7 +428,7 @@ def _cox(keys: Keys) -> Document:
     if weights and (errors == "classical" or options["baseline"] == "shared"):
         raise AnabranchError("a weighted Cox model needs baseline: stratified, and no classical errors")
     more = _stated(strata=strata, entry=keys.take("entry", as_name, None),
-                   errors=errors != "classical" and errors, cluster=cluster, **weights)
+                   errors=errors != "classical" and errors, cluster=cluster, **weights, **_missing(keys))
     if more and options["baseline"] == "shared":
         raise AnabranchError(f"{min(more)} needs baseline: stratified")
     # Every stratum lies within one site, so "@site" adds nothing.
@@ -443,7 +465,8 @@ def _boosting(keys: Keys) -> Document:
 
 
 def _app(keys: Keys) -> Document:
-    return {"columns": keys.take("columns", as_names)}
+    return {"columns": keys.take("columns", as_names),
+            **_stated(missing=keys.take("missing", one_of(("keep",)), None))}
 
 
 def _table_one(keys: Keys) -> Document:

@@ -16,13 +16,13 @@ def _special() -> Any:
     return importlib.import_module("scipy.special")
 
 
-def two_sided(statistic: float, df: int | None = None) -> float:
+def two_sided(statistic: float, df: float | None = None) -> float:
     """The p-value of a t statistic, or without `df` of a z statistic."""
     low = -abs(statistic)
     return 2 * float(_special().ndtr(low) if df is None else _special().stdtr(df, low))
 
 
-def critical_value(alpha: float, df: int | None = None) -> float:
+def critical_value(alpha: float, df: float | None = None) -> float:
     """The statistic whose p-value is `alpha`."""
     if not 0 < alpha < 1:
         raise AnabranchError(f"alpha is {alpha}, but must be between 0 and 1")

@@ -16,6 +16,7 @@ from anabranch._questions.analyses import (
     boosting,
     cox,
     glm,
+    imputation,
     kaplan_meier,
     own_analysis,
     propensity,
@@ -55,8 +56,9 @@ def memory_of(analysis: Analysis) -> Memory:
     own = _MEMORY[analysis.kind](with_any_sites(analysis))
     weights = propensity.memory(with_any_sites(analysis))
     chunk = DERIVED_BYTES * chunk_rows(len(analysis.sources)) * len(analysis.preparation.derived)
-    return Memory(own.per_row + weights.per_row + 16 * len(inputs_of(analysis)),
-                  own.fixed + weights.fixed + chunk)
+    own = imputation.memory(with_any_sites(analysis),
+                            Memory(own.per_row + weights.per_row, own.fixed + weights.fixed))
+    return Memory(own.per_row + 16 * len(inputs_of(analysis)), own.fixed + chunk)
 
 
 def with_any_sites(analysis: Analysis) -> Analysis:
@@ -91,6 +93,7 @@ def require_fit(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze
                            "rows, the minimum for this site to send anything about them (min_rows)",
                            "leave out this site, or the columns that it often lacks")
     selection.require_no_outliers(analysis, rows, limits)
+    rows = imputation.filled(rows) if analysis.imputations else rows
     propensity.require_own(analysis, rows, limits)
     if analysis.kind not in (APP, TABLE_ONE):  # an app's code runs only once, and a table has no checks
         own = with_any_sites(analysis)
@@ -103,8 +106,13 @@ def program(analysis: Analysis, rows: Rows, limits: Limits, analyze: Analyze | N
     analysis, rows, counting = yield from selection.selected(analysis, rows, limits)
     if SITE in analysis.columns:
         require_room(memory_of(analysis), len(rows), max_memory)
+
+    def fitting(complete: Rows, is_first: bool = True) -> Program[Document]:
+        return propensity.weighted(_PROGRAMS[analysis.kind], analysis, complete, limits, is_first)
+
     own = (own_analysis.program(analysis, rows, analyze) if analyze
-           else propensity.weighted(_PROGRAMS[analysis.kind], analysis, rows, limits))
+           else imputation.program(fitting, analysis, rows, limits) if analysis.imputations
+           else fitting(rows))
     facts, fit = yield from together([counting, unit_check.with_check(own, analysis, rows, limits)])
     return fit | {"selection": facts} | ({} if analyze else {"dropped": [facts["dropped"], 0]})
 

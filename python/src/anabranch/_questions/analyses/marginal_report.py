@@ -10,6 +10,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._questions.analyses import rubin
 from anabranch._questions.analyses.definition import OVERLAP, Analysis
 from anabranch._questions.analyses.distributions import critical_value, two_sided
 from anabranch._questions.analyses.marginal import levels_of
@@ -27,10 +28,11 @@ def method_of(analysis: Analysis) -> str:
 
 def table(analysis: Analysis, fit: Document, df: int | None) -> list[Document]:
     """fit: the means as its "params". df: as for the coefficients"""
-    return list(_rows(analysis, np.array(fit["params"]), np.array(fit["covariance"]), df))
+    return list(_rows(analysis, fit, df))
 
 
-def _rows(analysis: Analysis, means: Array, covariance: Array, df: int | None) -> Iterator[Document]:
+def _rows(analysis: Analysis, fit: Document, complete_df: int | None) -> Iterator[Document]:
+    means, covariance = np.array(fit["params"]), np.array(fit["covariance"])
     name, family, units = analysis.marginal or "", analysis["family"], np.eye(len(means))
     levels, word = levels_of(analysis, name), "risk" if family == "binomial" else "mean"
 
@@ -38,6 +40,7 @@ def _rows(analysis: Analysis, means: Array, covariance: Array, df: int | None) -
             back: Callable[[float], float] = float) -> Document:
         """value, gradient: on the scale of the interval"""
         error = math.sqrt(max(gradient @ covariance @ gradient, 0))
+        df = rubin.df_of(fit, gradient, complete_df)
         half = critical_value(0.05, df) * error
         return {"measure": measure, "of": f"{name} = {level}", "estimate": back(value),
                 "std err": error * _slope(back, back(value)), "low": back(value - half),

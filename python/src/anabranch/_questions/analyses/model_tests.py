@@ -26,6 +26,8 @@ def likelihood_ratio(full: Document, restricted: Document) -> tuple[float, float
     if any(each.options.get("errors", "classical") != "classical" for each in (large, small)):
         raise AnabranchError("a likelihood-ratio test does not hold with robust or clustered errors: use "
                              "wald_test_terms")
+    if large.imputations or small.imputations:
+        raise AnabranchError("imputed rows have no likelihood: use wald_test_terms")
     df = estimated(full["fit"]) - estimated(restricted["fit"])
     _require_nested(large, small, df)
     _require_same_rows(full, restricted, large, small)

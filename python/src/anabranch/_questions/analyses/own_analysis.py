@@ -26,7 +26,7 @@ def memory(analysis: Analysis) -> Memory:
 
 def program(analysis: Analysis, rows: Rows, analyze: Analyze) -> Program[Document]:
     steps = analyze({
-        name: values.astype(np.int64) if name in analysis.categories else values
+        name: np.nan_to_num(values, nan=-1).astype(np.int64) if name in analysis.categories else values
         for name, values in rows.columns.items()})
     if not isinstance(steps, Generator):
         raise ShareableError("analyze must yield the numbers to add up; see docs/analyses.md")

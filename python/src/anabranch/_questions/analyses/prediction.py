@@ -43,7 +43,7 @@ class FittedModel:
         if analysis.kind == GLM:
             plain = {**analysis.options, "cluster": None, "errors": "classical"}
             model = dataclasses.replace(analysis, options={
-                key: value for key, value in plain.items() if key not in ("weights", "marginal")})
+                key: value for key, value in plain.items() if key not in ("weights", "marginal", "missing")})
             model = dataclasses.replace(model, categories={
                 name: values for name, values in model.categories.items() if name in model.columns})
             return FittedModel(dataclasses.replace(model,

@@ -15,6 +15,7 @@ from anabranch._base.tabulation import Lines, lines_of
 from anabranch._questions.analyses import (
     curves,
     marginal_report,
+    rubin,
     site_effects,
     table_one_report,
     versions,
@@ -39,6 +40,7 @@ from anabranch._questions.disclosure.cohort import having
 from anabranch._questions.disclosure.flow_chart import shown
 from anabranch._questions.disclosure.limits import listed
 from anabranch._questions.totals import flow
+from anabranch._questions.totals.summary import SUPPRESSED
 from anabranch._tables.preparation import SITE
 from anabranch.errors import AnabranchError
 
@@ -50,7 +52,7 @@ SECTIONS = {"marginal_effects": "Marginal effects", "site_effects": "Effects by 
             "proportional_hazards": "Tests of proportional hazards",
             "effective_sizes": "Effective sample sizes",
             "balance": "Balance", "overlap": "Overlap of the propensity scores",
-            "propensity_model": "Propensity model", "flow": "Flow of rows"}
+            "propensity_model": "Propensity model", "imputed": "Imputed values", "flow": "Flow of rows"}
 P_VALUES = "P>|z|", "P>|t|", "pvalue"
 APPROXIMATE_TESTS = ("the tests of proportional hazards of this result are not shown, because release 0.5 "
                      "used an approximation that misses clear violations: submit the analysis again")
@@ -157,10 +159,23 @@ def _regression(analysis: Analysis, fit: Document, own: Document, sites: int) ->
     else:
         state = f"no: {remedy}. That moves no coefficient by more than its standard error"
     found["facts"] = [*own["facts"], *[["adjusted for the site", state]] * bool(state)]
+    if "imputed" in fit:
+        found |= _imputed(analysis, fit, found["facts"])
     if "marginal" in fit:
         found["marginal_effects"] = marginal_report.table(analysis, fit["marginal"], own["df"])
         found["facts"].append(["marginal effects", marginal_report.method_of(analysis)])
     return with_conditions(model, found) | {"term_tests": site_effects.wald_by_term(model, fit, own["df"])}
+
+
+def _imputed(analysis: Analysis, fit: Document, facts: list[list[Any]]) -> Document:
+    rows = [{"column": each["column"], "missing": SUPPRESSED if each["missing"] is None else each["missing"],
+             "model": {0: "linear", 2: "logistic"}.get(each["classes"], "multinomial"),
+             "draws": 1 if each["once"] else fit["imputations"]} for each in fit["imputed"]]
+    facts = [*facts, ["imputations", f"{fit['imputations']}, pooled by Rubin's rules" if rows
+                      else "none, because no term has gaps"]]
+    facts += [["balance, overlap and sizes",
+               "of the first imputation"]] if rows and analysis.propensity else []
+    return {"facts": facts} | ({"imputed": rows} if rows else {})
 
 
 def of_coefficients(analysis: Analysis, fit: Document) -> Analysis:
@@ -244,15 +259,19 @@ def _finite(value: float) -> float | None:
 
 def _coefficients(fit: Document, ratio: str | None, df: int | None = None) -> Document:
     """df: of the t distribution, if the tests use that"""
-    params, critical = np.array(fit["params"]), critical_value(0.05, df)
+    params, units = np.array(fit["params"]), np.eye(len(fit["params"]))
+    dfs = [rubin.df_of(fit, each, df) for each in units]
+    critical = np.array([critical_value(0.05, each) for each in dfs])
     with np.errstate(all="ignore"):
         errors = np.sqrt(np.diagonal(fit["covariance"]))
         low, high, statistics = params - critical * errors, params + critical * errors, params / errors
-        letter = "t" if df else "z"
-        tests = {letter: statistics, f"P>|{letter}|": [two_sided(each, df) for each in statistics]}
+        letter = "t" if df or "between" in fit else "z"
+        tests = {letter: statistics, f"P>|{letter}|": list(map(two_sided, statistics, dfs, strict=True))}
         columns = {"coef": params, "std err": errors, **tests, "[0.025": low, "0.975]": high}
         if ratio:
             columns |= {ratio: np.exp(params), "ratio low": np.exp(low), "ratio high": np.exp(high)}
+    if "between" in fit:
+        columns |= {"df": dfs, "variance from gaps": [rubin.missing_share(fit, each) for each in units]}
     table = [{"term": name, **{title: _finite(float(values[index])) for title, values in columns.items()}}
              for index, name in enumerate(fit["names"])]
     return {"table": table, "ratio": ratio, "df": df}
@@ -270,18 +289,19 @@ def _errors(analysis: Analysis, fit: Document) -> str:
 
 def _glm(analysis: Analysis, fit: Document) -> Document:
     weights, errors = analysis.weight_column, _errors(analysis, fit)
-    has_likelihood = not (analysis.propensity or weights and analysis["family"] == "gamma")
+    has_deviance = not (analysis.propensity or analysis.imputations)
+    has_likelihood = has_deviance and not (weights and analysis["family"] == "gamma")
     llf = None if not has_likelihood else _log_likelihood(analysis["family"], fit)
     aic = None if llf is None else 2 * (estimated(fit) - llf)
-    df = _df(analysis, fit)
-    tests = [["tests and intervals", f"t with {df:,} degrees of freedom"]] if df else []
+    df, has_df = _df(analysis, fit), not analysis.imputations
+    tests = [["tests and intervals", f"t with {df:,} degrees of freedom"]] if df and has_df else []
     is_guessed = errors == "classical" and analysis.version < 5  # later versions default to robust errors
     tests += [["weights", weights + "; sampling weights need errors: robust" * is_guessed]] if weights else []
     scale = f", on the {SCALES[analysis['family']]} scale" if analysis["family"] in SCALES else ""
     offset = [["offset", analysis["offset"] + scale]] if analysis["offset"] else []
     return {**_coefficients(fit, RATIOS.get(analysis["family"]), df), "llf": llf, "aic": aic,
             "title": f"{analysis['family'].capitalize()} regression of {analysis.modeled}",
-            "facts": [*_rows(fit), ["standard errors", errors], *tests, *([] if analysis.propensity else [
+            "facts": [*_rows(fit), ["standard errors", errors], *tests, *([] if not has_deviance else [
                 ["deviance", fit["deviance"]], ["log-likelihood", llf], ["AIC", aic]]), *offset]}
 
 
@@ -316,11 +336,11 @@ def _cox(analysis: Analysis, fit: Document) -> Document:
         facts.append(["tests of proportional hazards", f"on the scale t / (t + {fit['time_scale']:.6g})"])
     elif "hazards" in fit:
         notes.append(APPROXIMATE_TESTS)
-    elif "weights" in analysis.options:
-        facts.append(["tests of proportional hazards", "none, because they need unweighted rows"])
+    elif "weights" in analysis.options or analysis.imputations:
+        facts.append(["tests of proportional hazards", "none, because the rows are weighted or imputed"])
     elif "cluster" in analysis.options:
         facts.append(["tests of proportional hazards", "none, because they need independent rows"])
-    llf = None if "weights" in analysis.options else fit["llf"]
+    llf = None if "weights" in analysis.options else fit.get("llf")
     return {**_coefficients(fit, "hazard ratio"), **tests, "llf": llf,
             "aic": None if llf is None else 2 * (len(fit["names"]) - llf),
             "title": f"Cox regression of {analysis.modeled} by {analysis['time']}",
@@ -370,7 +390,9 @@ def _boosting(analysis: Analysis, fit: Document) -> Document:
 
 def _app(analysis: Analysis, fit: Document) -> Document:
     value = fit["value"] if isinstance(fit["value"], dict) else {"value": fit["value"]}
-    return {"title": "Result of the app", "facts": [],
+    counted = fit.get("selection")
+    return {"title": "Result of the app",
+            "facts": _rows({"nobs": counted["rows"], "dropped": [counted["dropped"]]}) if counted else [],
             "table": [{"name": name, "value": str(each)} for name, each in value.items()]}
 
 

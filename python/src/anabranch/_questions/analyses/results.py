@@ -57,8 +57,8 @@ class AnalysisResult:
         sites: The names of the sites whose rows it rests on.
         value: What the generator of an app has returned, or the unrounded numbers of Table 1 by column. It is
             None for any other analysis.
-        nobs: The number of rows that were used. It is None for an app.
-        dropped: The number of incomplete rows that were left out. It is None for an app.
+        nobs: The number of rows that were used.
+        dropped: The number of incomplete rows that were left out, or None if it is suppressed.
         notes: The warnings about the result, as a list of texts.
     """
 
@@ -67,8 +67,9 @@ class AnalysisResult:
         self.analysis: dict[str, Any] = document["analysis"]
         self.sites: list[str] = document["sites"]
         self.value: Any = document.get("values") or self._fit.get("value")
-        self.nobs: int | None = self._fit.get("nobs")
-        self.dropped: int | None = self._fit.get("dropped", [None])[0]
+        counted = self._fit.get("selection", {})
+        self.nobs: int | None = self._fit.get("nobs", counted.get("rows"))
+        self.dropped: int | None = self._fit.get("dropped", [counted.get("dropped")])[0]
         self.notes: list[str] = document["notes"]
 
     @property
@@ -159,7 +160,7 @@ class RegressionResult(AnalysisResult):
     Attributes:
         params: The coefficients, as a pandas Series by term.
         bse: Their standard errors.
-        tvalues: Their z statistics, or for the Gaussian family their t statistics.
+        tvalues: Their z statistics, or for the Gaussian family and with imputations their t statistics.
         pvalues: Their two-sided p-values.
         llf: The log-likelihood, which for `cox` is the partial one.
         aic: Akaike's information criterion.
@@ -179,7 +180,7 @@ class RegressionResult(AnalysisResult):
         self.scale: float | None = self._fit.get("scale")
         self.times: list[float] | None = self._fit.get("times")
         self.concordance: float | None = document.get("concordance")
-        self._df: int | None = document.get("df")
+        self._dfs = [row.get("df", document.get("df")) for row in document["table"]]
 
     def _column(self, title: str) -> Any:
         values = [row[title] for row in self._document["table"]]
@@ -187,8 +188,8 @@ class RegressionResult(AnalysisResult):
 
     params = property(lambda self: self._column("coef"))
     bse = property(lambda self: self._column("std err"))
-    tvalues = property(lambda self: self._column("t" if self._df else "z"))
-    pvalues = property(lambda self: self._column("P>|t|" if self._df else "P>|z|"))
+    tvalues = property(lambda self: self._column("t" if self._dfs[0] else "z"))
+    pvalues = property(lambda self: self._column("P>|t|" if self._dfs[0] else "P>|z|"))
 
     def conf_int(self, alpha: float = 0.05) -> Any:
         """Returns a pandas DataFrame with the lower and upper limit of each coefficient.
@@ -196,7 +197,7 @@ class RegressionResult(AnalysisResult):
         Args:
             alpha: One minus the confidence level.
         """
-        half = critical_value(alpha, self._df) * self.bse
+        half = self.bse * [critical_value(alpha, each) for each in self._dfs]
         return optional("pandas", "tables").DataFrame({0: self.params - half, 1: self.params + half})
 
     def cov_params(self) -> Any:
@@ -208,6 +209,11 @@ class RegressionResult(AnalysisResult):
     def marginal_effects(self) -> Any:
         """With `marginal` or propensity weights, a GLM's adjusted risks or means and their contrasts."""
         return self._section("marginal_effects")
+
+    @property
+    def imputed(self) -> Any:
+        """With imputations, a pandas DataFrame with each imputed column and its number of missing values."""
+        return self._section("imputed")
 
     @property
     def site_effects(self) -> Any:

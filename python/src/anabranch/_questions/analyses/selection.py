@@ -23,11 +23,15 @@ from anabranch._tables.tables import CHUNK_CELLS
 
 
 def required_of(analysis: Analysis) -> list[str]:
-    """Trees need only the outcome, and Table 1 its group. Other analyses drop every incomplete row."""
+    """Trees need only the outcome, and Table 1 its group. Others drop the rows that they do not impute."""
     if analysis.kind == TABLE_ONE:
         weighing = analysis.propensity_model().columns if analysis.propensity else [analysis.weight_column]
         return list(dict.fromkeys(filter(None, [analysis["group"], *weighing])))
-    return analysis.responses if analysis.kind == BOOSTING else analysis.columns
+    if analysis.options.get("missing") == "keep":
+        return []
+    imputable = set(analysis.imputable)
+    return analysis.responses if analysis.kind == BOOSTING else [name for name in analysis.columns
+                                                                 if name not in imputable]
 
 
 def require_no_outliers(analysis: Analysis, rows: Rows, limits: Limits) -> None:

@@ -9,6 +9,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._questions.analyses import rubin
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import regressors, with_terms
 from anabranch._questions.analyses.distributions import chi2_tail, f_tail
@@ -16,9 +17,10 @@ from anabranch._questions.analyses.rows import Rows
 from anabranch._tables.preparation import SITE
 
 
-def wald(contrasts: Array, fit: Document, df: int | None) -> Document:
+def wald(contrasts: Array, fit: Document, df: float | None) -> Document:
     """Tests whether these combinations of the coefficients are all 0. df: makes it an F test"""
     values, covariance = contrasts @ fit["params"], contrasts @ np.array(fit["covariance"]) @ contrasts.T
+    df = min(filter(None, (rubin.df_of(fit, each, df) for each in contrasts)), default=None)
     size, scales = len(values), np.sqrt(np.maximum(covariance.diagonal(), 1e-300))
     correlation = covariance / np.outer(scales, scales)
     if np.linalg.eigvalsh(correlation)[0] < 1e-12:  # as with fewer clusters than coefficients
@@ -47,7 +49,9 @@ def of(analysis: Analysis, fit: Document, df: int | None) -> tuple[Document, lis
                                                fit, df)})
     matrix = np.array(rows).reshape(-1, len(fit["names"]))
     return {"names": names, "params": matrix @ fit["params"],
-            "covariance": matrix @ np.array(fit["covariance"]) @ matrix.T}, tests
+            "imputations": fit.get("imputations"),
+            **{key: matrix @ np.array(fit[key]) @ matrix.T for key in ("covariance", "between") if key in fit}
+            }, tests
 
 
 def _effects(analysis: Analysis, width: int) -> Iterator[tuple[str, dict[str, Array]]]:

@@ -90,10 +90,11 @@ class Strata:
         """Returns the tests of the fit, and the covariance that the analysis asks for."""
         errors, cluster = map(self._analysis.options.get, ("errors", "cluster"))
         weighting = self._rows.weighting
+        is_plain = not (weighting or self._analysis.imputations)
         counted, scores = np.zeros(3), np.zeros((len(self._times) * bool(errors), len(beta)))
         risks = product(self._matrix[:, 1:], beta)  # equal rows must get equal bits
         for part, likelihood in zip(self._members, self._likelihoods, strict=True):
-            if not weighting:
+            if is_plain:
                 counted += pairs(self._times[part], self._events[part] > 0, risks[part],
                                  None if self._entries is None else self._entries[part])
             if errors:
@@ -101,7 +102,7 @@ class Strata:
         if weighting:
             scores += yield from weighting.correction(scores)
         own = [upper(products(scores, self._rows[cluster] if cluster else None))] if errors else []
-        found = {} if cluster or weighting else (yield from score_tests(
+        found = {} if cluster or not is_plain else (yield from score_tests(
             self._analysis, list(zip(self._likelihoods, self._grids, strict=True)),
             self._times[self._events > 0], beta, events))
         pooled, *meat = yield from add_reals("concordant pairs and products of scores", [counted, *own],

@@ -76,8 +76,9 @@ def with_check(program: Program[Document], analysis: Analysis, rows: Rows, limit
         return (yield from program)
     comparison = _comparison(analysis, rows, limits)  # before an app can change the rows
 
-    # Table 1 and trees also take columns that only some sites fill.
-    has_gaps = analysis.kind in (TABLE_ONE, BOOSTING) and analysis.version > 5
+    # Table 1, trees and imputations also take columns that only some sites fill.
+    has_gaps = (analysis.kind in (TABLE_ONE, BOOSTING)
+                or "missing" in analysis.options) and analysis.version > 5
 
     def compare() -> Program[Any]:
         found, totals = yield from comparison.check(limits.passes if has_gaps else None)

@@ -5,7 +5,8 @@ const MOST_CATEGORIES = 12;
 const SECTIONS = {
   marginal_effects: "Marginal effects", site_effects: "Effects by site", heterogeneity: "Tests of heterogeneity between the sites",
   term_tests: "Tests of terms", proportional_hazards: "Tests of proportional hazards", effective_sizes: "Effective sample sizes",
-  balance: "Balance", overlap: "Overlap of the propensity scores", propensity_model: "Propensity model", flow: "Flow of rows",
+  balance: "Balance", overlap: "Overlap of the propensity scores", propensity_model: "Propensity model",
+  imputed: "Imputed values", flow: "Flow of rows",
 };
 const P_VALUES = ["P>|z|", "P>|t|", "pvalue"];
 
