@@ -25,6 +25,8 @@ from anabranch._site.run_summary import summary
 from anabranch._site.site_folder import SiteFolder
 from anabranch.errors import AnabranchError
 
+UNCONFINED = "Approved code is not sandboxed: it can read and send whatever this user can."
+
 
 def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
     """Yields the lines about all runs, unapproved code and unconfirmed keys."""
@@ -103,7 +105,7 @@ def _code(offers: list[Offer], config: SiteConfig, folder: SiteFolder, command: 
     app, code = offers[0].app, offers[0].code
     yield f"App {app}, with the SHA-256 {code}"
     yield from (f"  for run {folder.name_of(offer)} ({offer.task})" for offer in offers)
-    archive, approved = folder.archive(code), _baseline(offers[0], config, folder)
+    archive, approved = folder.archive(code), baseline(offers[0], config, folder)
     if not archive:
         yield from ("The site has no valid copy of this code. Its output says why.", "")
         return
@@ -111,11 +113,10 @@ def _code(offers: list[Offer], config: SiteConfig, folder: SiteFolder, command: 
         yield f"Changes since the approved version {approved.sha256}:"
         yield f"(To see the whole of that version: {command} review {approved.sha256})"
     yield from difference(approved, archive) if approved else listing(archive)
-    yield from ("", "Approved code is not sandboxed: it can read and send whatever this user can.",
-                f"  {command} approve {code}", f"  {command} reject {code}", "")
+    yield from ("", UNCONFINED, f"  {command} approve {code}", f"  {command} reject {code}", "")
 
 
-def _baseline(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Archive | None:
+def baseline(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Archive | None:
     """Nobody here may have read code that ran on a signature, so it counts only while that does."""
     last = folder.last_approved(offer.app)
     if last and last.sha256 != offer.code and decision_on(
