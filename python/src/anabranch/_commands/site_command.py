@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import argparse
+import getpass
 import pathlib
 import re
 from collections.abc import Sequence
@@ -12,9 +13,11 @@ from anabranch._base import shell_words, stop_signals
 from anabranch._base.printable import printable
 from anabranch._commands import site_runs
 from anabranch._commands.site_check import check
+from anabranch._commands.site_decisions import DECISIONS, decide
 from anabranch._commands.site_export import export
+from anabranch._commands.site_page.record import report
 from anabranch._commands.site_status import print_status
-from anabranch._site import decisions, review, snapshots
+from anabranch._site import review, snapshots, stewards
 from anabranch._site.policy.site_config import FILE, SiteConfig
 from anabranch._site.service import serve
 from anabranch._site.site_folder import SiteFolder
@@ -31,28 +34,33 @@ USAGE = """
   %(prog)s reject SHA256        never run this code, and stop it if it is running
   %(prog)s confirm FINGERPRINT  accept the keys for secure aggregation
   %(prog)s decline RUN          stay out of one run, and stop it if it is running
+  %(prog)s steward NAME         create this person's password for the site's page
+  %(prog)s report               write the site's record to the HTML file --output, for an auditor
   %(prog)s export RUN           write a finished run to the folder --output, for 'anabranch predict'
   %(prog)s prune [RUN]          delete the models and logs of one run, or of all old runs"""
-WITH_VALUE = "approve", "reject", "confirm", "decline", "export"
+WITH_VALUE = *DECISIONS, "steward", "export"
 OPTIONAL_VALUE = "review", "prune"
-ACTIONS = "status", "check", "refresh", *WITH_VALUE, *OPTIONAL_VALUE
-OWN_OPTIONS = {"format": "status", "reason": "decline", "undo": "decline", "older_than": "prune",
-               "dry_run": "prune", "output": "export"}
+ACTIONS = "status", "check", "refresh", "report", *WITH_VALUE, *OPTIONAL_VALUE
+OWN_OPTIONS = {"format": ["status"], "by": list(DECISIONS), "reason": ["decline"],
+               "undo": ["decline", "steward"], "older_than": ["prune"], "dry_run": ["prune"],
+               "output": ["export", "report"]}
 
 
 def _parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser("anabranch site", USAGE, "See docs/sites.md.")
     parser.add_argument("action", metavar="INVITE", help=argparse.SUPPRESS)
-    parser.add_argument("value", nargs="?", type=lambda text: text.strip().lower(), help=argparse.SUPPRESS)
+    parser.add_argument("value", nargs="?", type=str.strip, help=argparse.SUPPRESS)
     parser.add_argument("-c", "--config", metavar="FILE", default=FILE,
                         help="the site's settings (default: %(default)s)")
     parser.add_argument("--key", metavar="FILE", type=pathlib.Path,
                         help="the site's key, for an invitation that was created with --without-key")
     parser.add_argument("--format", choices=("table", "json"), help="for status: the output format")
+    parser.add_argument("--by", metavar="NAME", help="for a decision: who makes it (default: your account)")
     parser.add_argument("--reason", metavar="TEXT", help="for decline: what the operator is told")
     parser.add_argument("--undo", action="store_true", default=None,
-                        help="for decline: take part in the run after all")
-    parser.add_argument("--output", metavar="DIR", type=pathlib.Path, help="for export: a new folder")
+                        help="for decline: take part in the run after all. For steward: remove the login")
+    parser.add_argument("--output", metavar="PATH", type=pathlib.Path,
+                        help="for export: a new folder. For report: a new file")
     parser.add_argument("--older-than", metavar="DAYS", type=_days,
                         help=f"for prune: the age of an old run (default: {site_runs.DEFAULT_DAYS})")
     parser.add_argument("--dry-run", action="store_true", default=None,
@@ -76,13 +84,15 @@ def _parse(arguments: Sequence[str]) -> argparse.Namespace:
                      else f"unknown command {given.action!r}")
     if given.action not in ACTIONS and given.action.isalpha() and not pathlib.Path(given.action).exists():
         parser.error(f"{given.action!r} is neither a command nor an invitation file")
-    for option, action in OWN_OPTIONS.items():
-        if getattr(given, option) is not None and given.action != action:
-            parser.error(f"--{option.replace('_', '-')} is an option of {action}")
-    if given.action == "export" and not given.output:
-        parser.error("export needs --output")
+    for option, actions in OWN_OPTIONS.items():
+        if getattr(given, option) is not None and given.action not in actions:
+            parser.error(f"--{option.replace('_', '-')} is an option of {', '.join(actions)}")
+    if given.action in OWN_OPTIONS["output"] and not given.output:
+        parser.error(f"{given.action} needs --output")
     if given.value and given.older_than is not None:
         parser.error("prune takes a run or --older-than, but not both")
+    if given.value and given.action != "steward":
+        given.value = given.value.lower()
     return given
 
 
@@ -93,8 +103,10 @@ def site(program: str, arguments: Sequence[str]) -> None:
         check(config)
         return
     if given.action not in ACTIONS:
+        from anabranch._commands.site_page.attendant import attending  # the other commands need no server
+
         stop_signals.install()
-        serve(pathlib.Path(given.action), config, given.key)
+        serve(pathlib.Path(given.action), config, given.key, attending)
     folder = SiteFolder(config.state)
     option = "" if given.config == FILE else f" --config {shell_words.quote(given.config)}"
     if given.action == "status":
@@ -103,24 +115,44 @@ def site(program: str, arguments: Sequence[str]) -> None:
         _refresh(config)
     elif given.action == "review":
         print(_review(config, folder, given.value, f"{program} site{option}"))
-    elif given.action == "decline":
-        site_runs.decline(folder, given.value, given.reason or "", bool(given.undo))
+    elif given.action in DECISIONS:
+        decide(config, _account() if given.by is None else stewards.person(given.by), given.action,
+               given.value,
+               given.reason or "", bool(given.undo), f"{program} site{option}")
+    elif given.action == "steward":
+        _steward(folder, stewards.person(given.value), bool(given.undo))
+    elif given.action == "report":
+        _report(config, folder, given.output.expanduser())
     elif given.action == "export":
         export(folder, config, given.value, given.output.expanduser())
     elif given.action == "prune":
         site_runs.prune(folder, given.value, given.older_than, bool(given.dry_run))
-    elif given.action == "confirm":
-        review.confirm(folder, given.value)
-        print(f"confirmed the keys {given.value}")
-    elif re.fullmatch(r"[0-9]{1,9}(-.*)?", given.value):
-        if given.action == "reject":
-            raise AnabranchError("reject takes the SHA-256 of code. To stay out of a run, use "
-                                 f"'{program} site{option} decline {given.value.partition('-')[0]}'")
-        print(f"approved run {folder.name_of(review.approve_run(config, folder, given.value))}")
+
+
+def _account() -> str:
+    try:
+        return f"the account {getpass.getuser()}"
+    except OSError:  # as in a container
+        return "an account without a name"
+
+
+def _steward(folder: SiteFolder, name: str, undo: bool) -> None:
+    if undo:
+        stewards.remove(folder, name)
+        print(f"{name} can no longer log in")
     else:
-        decisions.decide(folder, given.value, given.action == "approve")
-        print(f"{'approved' if given.action == 'approve' else 'rejected'} {given.value}"
-              + ("" if folder.archive(given.value) else ", which this site has not received yet"))
+        print(f"The password of {name} is shown only now, and replaces any earlier one:\n"
+              f"  {stewards.add(folder, name)}")
+
+
+def _report(config: SiteConfig, folder: SiteFolder, file: pathlib.Path) -> None:
+    content = report(config, folder).encode()
+    try:
+        with file.open("xb") as stream:
+            stream.write(content)
+    except FileExistsError:
+        raise AnabranchError(f"{file} already exists: name a new file") from None
+    print(f"wrote {printable(file)}")
 
 
 def _refresh(config: SiteConfig) -> None:

@@ -9,7 +9,9 @@ import math
 import shutil
 from collections.abc import Iterator
 
+from anabranch._base import documents
 from anabranch._base.documents import Document
+from anabranch._base.presence import exists
 from anabranch._base.printable import printable
 from anabranch._commands.output import SHORT_HASH, byte_count, print_json, print_rows, print_table
 from anabranch._protocol.privacy._schemes import UNMASKING_SERVERS, in_words
@@ -22,9 +24,11 @@ from anabranch._site.spent_budget import read_releases, spent_epsilon
 from anabranch._site.status_file import connection
 from anabranch.errors import AnabranchError
 
+PAGE_FILE = "page.json"  # where the site has last served its page
+
 
 def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: str) -> None:
-    status = _status(config, folder)
+    status = status_of(config, folder)
     if style == "json":
         print_json(status)
         return
@@ -36,7 +40,8 @@ def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: st
         ("connection", link["state"] + (f" since {link['since']}" if link["since"] else "")
          + (f": {link['detail']}" if link["detail"] else "")),
         ("awaiting you", f"{', '.join(pending)}; see '{command} review'" if pending else "nothing"),
-        ("privacy", _budget_text(status["privacy"])),
+        *([("page", status["page"])] if status["page"] else []),
+        ("privacy", budget_text(status["privacy"])),
         ("disk", f"{byte_count(disk['bytes'])} in {folder.path}, of which runs take "
                  f"{byte_count(disk['run_bytes'])}; {byte_count(disk['free_bytes'])} free")])
     # The server states the dataset of statistics as their app, and "train" would read like training.
@@ -54,11 +59,11 @@ def print_status(config: SiteConfig, folder: SiteFolder, style: str, command: st
             print()
             print_rows(rows, "table")
     for run in status["runs"]:
-        for line in _answers_text(run):
+        for line in answers_text(run):
             print(printable(line))
 
 
-def _answers_text(run: Document) -> Iterator[str]:
+def answers_text(run: Document) -> Iterator[str]:
     """A question is repeated only if it has changed. An app's run is worth a line only for its permission."""
     shown = None
     for entry in run["answers"]:
@@ -93,12 +98,14 @@ def _detail_text(run: Document) -> str:
     return f"{run['detail']}; see {run['log']}" if has_trouble else str(run["detail"])
 
 
-def _status(config: SiteConfig, folder: SiteFolder) -> Document:
+def status_of(config: SiteConfig, folder: SiteFolder) -> Document:
     link, runs = connection(folder), all_runs(folder)
     rows = [_run(run, link["state"] == "stopped") | {"answers": list(map(_in_words, answers_in(folder, run)))}
             for run in runs]
+    has_page = config.page is not None and link["state"] != "stopped" and exists(folder.path / PAGE_FILE)
     return {"site": folder.name if folder.is_entered else None,
             "federation": folder.federation if folder.is_entered else None, "connection": link,
+            "page": documents.read(folder.path / PAGE_FILE)["address"] if has_page else None,
             "approvals": _approvals(config, folder, runs), "runs": rows, "privacy": _budget(config, folder),
             "disk": {"bytes": size_of(folder.path.resolve()), "run_bytes": sum(row["bytes"] for row in rows),
                      "free_bytes": shutil.disk_usage(folder.path).free}}
@@ -151,7 +158,7 @@ def _budget(config: SiteConfig, folder: SiteFolder) -> Document:
     return budget | {"updates": len(releases), "spent_epsilon": spent}
 
 
-def _budget_text(budget: Document) -> str:
+def budget_text(budget: Document) -> str:
     if budget["problem"]:
         return f"the spent epsilon is unknown, because {budget['problem']}"
     limit = f" of {budget['epsilon']:g}" if budget["epsilon"] else ""

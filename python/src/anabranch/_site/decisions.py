@@ -23,7 +23,7 @@ def decide(folder: SiteFolder, code: str, approved: bool) -> None:
         earlier = documents.read(file)
         replaces = {key: earlier.get(key) for key in ("approved", "at")}
     if approved:
-        SentLog(folder.path)(RECORD, decision="approved", code=code, replaces=replaces)
+        _log(folder, decision="approved", code=code, replaces=replaces)
     folder.decide(code, approved)
     if not approved:
         _log_withdrawal(folder, decision="rejected", code=code, replaces=replaces)
@@ -35,13 +35,17 @@ def decline(folder: SiteFolder, run: str, reason: str) -> None:
 
 
 def undo_decline(folder: SiteFolder, run: str) -> None:
-    SentLog(folder.path)(RECORD, decision="decline undone", run=run)
+    _log(folder, decision="decline undone", run=run)
     folder.undo_decline(run)
+
+
+def _log(folder: SiteFolder, **fields: object) -> None:
+    SentLog(folder.path)(RECORD, **fields, by=folder.person)
 
 
 def _log_withdrawal(folder: SiteFolder, **fields: object) -> None:
     try:
-        SentLog(folder.path)(RECORD, **fields)
+        _log(folder, **fields)
     except AnabranchError as problem:
         warnings.warn(f"the decision applies, but is not in the log: {problem}", AnabranchWarning,
                       stacklevel=2)

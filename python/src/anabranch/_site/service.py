@@ -7,7 +7,7 @@ import contextlib
 import os
 import pathlib
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import NoReturn
 
 from anabranch._apps import signatures
@@ -38,8 +38,13 @@ from anabranch.errors import AnabranchError, Away
 POLL_SECONDS, ANSWERING_POLL_SECONDS = 0.1, 0.02
 CHECK_SECONDS = 1  # between two looks at the site's settings, decisions and installed packages
 
+# What runs beside the loop while the site holds its folder. The last argument prints a line.
+Companion = Callable[[SiteFolder, ConfigWatch, Callable[[str], None]],
+                     contextlib.AbstractContextManager[None]]
 
-def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) -> NoReturn:
+
+def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None,
+          companion: Companion) -> NoReturn:
     """Takes part in runs until it is interrupted. Raises AnabranchError if the server refuses the site."""
     invitation = Invitation.read(invite, key=key)
     if not invitation.key:
@@ -62,7 +67,8 @@ def serve(invite: pathlib.Path, config: SiteConfig, key: pathlib.Path | None) ->
         own_key = signatures.signed(Signer(invitation.key), signatures.SITE_KEY, folder.public_key)
         provenance = stack.enter_context(contextlib.closing(ProvenanceWatch(folder, _say)))
         stack.enter_context(stop_signals.restored())
-        _Loop(ConfigWatch(config, _say), folder, mailbox, supervisor, own_key, status, provenance).run()
+        stack.enter_context(companion(folder, settings := ConfigWatch(config, _say), _say))
+        _Loop(settings, folder, mailbox, supervisor, own_key, status, provenance).run()
 
 
 class _Loop:
@@ -155,4 +161,4 @@ class _Loop:
 
 def _say(text: str) -> None:
     with contextlib.suppress(OSError):  # the output may be a file on a full disk
-        print(printable(text), flush=True)
+        print(f"{printable(text)}\n", end="", flush=True)  # in one piece, since several threads print

@@ -23,10 +23,13 @@ from anabranch.errors import AnabranchError
 
 
 class SiteFolder:
-    """The service and the commands that approve code share it. Each decision is a file of its own."""
+    """The service and the commands that approve code share it. Each decision is a file of its own.
 
-    def __init__(self, path: pathlib.Path) -> None:
-        self.path, self.key_file = path, path / "site.key"
+    person: who makes the decisions that are stored through this object
+    """
+
+    def __init__(self, path: pathlib.Path, person: str | None = None) -> None:
+        self.path, self.key_file, self.person = path, path / "site.key", person
         for folder in path, path / "apps", path / "keys", path / "runs":
             make_private_folder(folder)
 
@@ -131,7 +134,10 @@ class SiteFolder:
             stream.write(content)
 
     def decide(self, code: str, approved: bool) -> None:
-        documents.write(self.archive_file(code).with_suffix(".json"), {"approved": approved, "at": now()})
+        self._record(self.archive_file(code).with_suffix(".json"), {"approved": approved})
+
+    def _record(self, file: pathlib.Path, decision: documents.Document) -> None:
+        documents.write(file, {**decision, "at": now(), "by": self.person})
 
     def decision(self, code: str) -> bool | None:
         """Whether the site has approved or rejected this code; None if neither."""
@@ -145,9 +151,9 @@ class SiteFolder:
     def approve_run(self, offer: Offer, exposed: Sequence[str] = ()) -> None:
         """exposed: the sites whose totals follow from this run and an earlier one, as the review has said"""
         make_private_folder(self.path / "approved-runs")
-        documents.write(self._run_approval(offer), {"run": self.run(offer).name, "app": offer.app,
-                                                    "readers": offer.readers, "sites": offer.sites,
-                                                    "exposed": list(exposed), "at": now()})
+        self._record(self._run_approval(offer), {"run": self.run(offer).name, "app": offer.app,
+                                                 "readers": offer.readers, "sites": offer.sites,
+                                                 "exposed": list(exposed)})
 
     def approved_for(self, offer: Offer) -> list[str] | None:
         """The `exposed` of the run's approval; None if the site has not approved the run."""
@@ -164,7 +170,7 @@ class SiteFolder:
     def decline(self, run: str, reason: str) -> None:
         """run: the name of its folder, which a restored server does not repeat as it does the id"""
         make_private_folder(self.path / "declined")
-        documents.write(self._refusal(run), {"reason": reason, "at": now()})
+        self._record(self._refusal(run), {"reason": reason})
 
     def undo_decline(self, run: str) -> None:
         delete(self._refusal(run))
@@ -175,6 +181,10 @@ class SiteFolder:
             return str(documents.read(self._refusal(run)).get("reason", ""))
         except FileNotFoundError:
             return None
+
+    def declined_runs(self) -> dict[str, documents.Document]:
+        """By the names of their folders."""
+        return _by_time(self.path / "declined")
 
     def _refusal(self, run: str) -> pathlib.Path:
         return self.path / "declined" / f"{run}.json"
@@ -207,7 +217,7 @@ class SiteFolder:
         return self.archive(code) if code and self.decision(code) is not False else None
 
     def confirm(self, fingerprint: str) -> None:
-        documents.write(self.path / "keys" / f"{fingerprint}.json", {"at": now()})
+        self._record(self.path / "keys" / f"{fingerprint}.json", {})
 
     def is_confirmed(self, fingerprint: str) -> bool:
         return exists(self.path / "keys" / f"{fingerprint}.json")

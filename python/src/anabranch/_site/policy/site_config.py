@@ -48,6 +48,8 @@ class SiteConfig:
     scheme: the only `protection.scheme` that it accepts; None for both
     prepared: the columns that it permits in "derive" and in "where", by dataset
     queries: by dataset. Its path under `data` is that of the query's snapshot
+    page: the port of the site's page; 0 for any, and None for no page
+    notify: the command that runs for each pending decision
     """
 
     file: pathlib.Path
@@ -75,6 +77,8 @@ class SiteConfig:
     prepared: dict[str, dict[str, list[str]]]
     allows_site_totals: bool
     queries: dict[str, Query]
+    page: int | None
+    notify: list[str]
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -87,6 +91,7 @@ class SiteConfig:
         launch = keys.many("launch", shell_words.split)
         metrics, noise = keys.many("privacy.metrics", _names), keys.word("privacy.noise", NOISES)
         researchers = [name.strip() for name in keys.many("researchers", re.compile(r"[^\s,]+").findall)]
+        page: int | None = keys.one("page", _port, "a port number, true or false", 0)
         state, queries = keys.path("state", "site-state"), keys.take_queries()
         data = {key.removeprefix("data."): keys.path(key, "") for key in keys.starting_with("data.")}
         data |= {name: snapshot_of(query, state) for name, query in queries.items()}
@@ -118,7 +123,7 @@ class SiteConfig:
             keys.word("privacy.scheme", SCHEMES),
             {section: {key.removeprefix(f"{section}."): keys.many(key, _names)
                        for key in keys.starting_with(f"{section}.")} for section in ("derive", "where")},
-            keys.flag("privacy.allow_site_totals"), queries)
+            keys.flag("privacy.allow_site_totals"), queries, page, keys.many("notify", shell_words.split))
         keys.require_all_used()
         if config.scheme and config.protection != "masked":
             raise AnabranchError(f"{file}: privacy.scheme needs privacy.protection: masked")
@@ -257,6 +262,14 @@ def _size(text: str) -> int:
     if bytes_of(text) < 2**20:
         raise ValueError(text)
     return bytes_of(text)
+
+
+def _port(text: str) -> int | None:
+    words = {"true": 0, "yes": 0, "false": None, "no": None}
+    if text.lower() in words:
+        return words[text.lower()]
+    _between(0, 2**16)(text)
+    return int(text)
 
 
 def _names(text: str) -> list[str]:
