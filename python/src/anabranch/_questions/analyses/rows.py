@@ -200,8 +200,11 @@ def _identifiers(cells: Cells, first_row: int) -> Array:
     """Hashes text, so that the memory does not depend on the length of the identifiers."""
     if isinstance(cells, Stored):
         values = cells.values
-        bits = (values.astype(float) + 0.0).view(np.int64) if values.dtype.kind == "f" else values
-        return np.where(cells.missing, NO_ID, bits.astype(np.int64))
+        if values.dtype.kind == "f":  # another chunk may have the whole numbers as integers
+            floats = values.astype(float)
+            is_whole = (np.abs(floats) < 2**53) & (floats == np.floor(floats))
+            values = np.where(is_whole, np.where(is_whole, floats, 0).astype(np.int64), floats.view(np.int64))
+        return np.where(cells.missing, NO_ID, values.astype(np.int64))
     known = {cell: NO_ID if is_missing(cell) else
              int.from_bytes(hashlib.sha256(normalized(cell).encode()).digest()[:8], "little") >> 1
              for cell in set(cells)}
