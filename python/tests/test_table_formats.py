@@ -16,6 +16,8 @@ from stated_tables import days, described, numbers, values
 
 from anabranch import read_table
 from anabranch._base.optional import MissingPackages
+from anabranch._questions.analyses import kinds
+from anabranch._questions.analyses.definition import Analysis
 from anabranch._tables import labeled_table, tables
 from anabranch._tables.table_format import declared
 from anabranch._tables.tables import TableError
@@ -66,7 +68,7 @@ def test_a_zip_archive_must_hold_one_table(tmp_path):
 
 @pytest.mark.parametrize(("content", "cause"), [
     (b"SQLite format 3\0" + bytes(100), "state a `database` and a `query`"),
-    (gzip.compress(b"RDX3\nX\n"), "R objects"), (gzip.compress(b"$FL2@(#)"), "unpack it"),
+    (gzip.compress(b"RDX3\nX\n"), "R objects"), (gzip.compress(b"$FL2@(#) SPSS"), "unpack it"),
     (b"\r\n<html><table><tr><td>age", "HTML"), (b"<stata_dta><header>", "not a readable Stata file"),
     (b"\xd0\xcf\x11\xe0" + bytes(600), "damaged")])
 def test_another_format_is_named(tmp_path, content, cause):
@@ -182,3 +184,21 @@ def test_a_sas_transport_file_has_dates(tmp_path):
     pyreadstat.write_xport(pd.DataFrame({"day": [23395, None, 0], "age": [61.5, 2, None]}),
                            file := tmp_path / "a.xpt", variable_format={"day": "E8601DA10."})
     assert days(file, "day") == ["2024-01-20", None, "1960-01-01"] and numbers(file, "age") == [61.5, 2, None]
+
+
+@pytest.mark.parametrize("other", [1.5, "A7"])
+def test_a_cluster_keeps_its_identity_between_chunks(tmp_path, monkeypatch, other):
+    monkeypatch.setattr(tables, "CHUNK_CELLS", 6)
+    file = workbook(tmp_path / "a.xlsx", ["family", "x", "z"], [7, 1, 0], [8, 2, 1], [7, 3, 5],
+                    [other, 4, 2])
+    asked = Analysis.of({"kind": "glm", "family": "gaussian", "outcome": "x", "terms": ["z"],
+                         "cluster": "family"})
+    first, second, third, fourth = kinds.rows_of(file, asked).columns["family"]
+    assert first == third and len({first, second, fourth}) == 3
+
+
+@pytest.mark.parametrize(("header", "encoding"), [
+    ("FEA1,x", "utf-8"), ("$FL2,x", "utf-8"), ("\t\tx", "utf-16-le"), ("m" * 257 + "ustar ,x", "utf-8")])
+def test_a_header_is_not_taken_for_another_format(tmp_path, header, encoding):
+    (file := tmp_path / "rows").write_text(f"{header}\n{header.replace('x', '1')}\n", encoding)
+    assert numbers(file, "x") == [1]

@@ -22,7 +22,7 @@ TABLE_SUFFIXES = (".csv", ".tsv", ".tab", ".psv", ".parquet", ".pq", ".xlsx", ".
 
 _COMPRESSIONS = {rb"\x1f\x8b": "gzip", rb"BZh[1-9]1AY&SY": "bz2", rb"\xfd7zXZ\0": "lzma",
                  rb"\x28\xb5\x2f\xfd": "zstd", rb"PK\x03\x04": ZIP}
-_READABLE = {rb"PAR1": PARQUET, rb"\xd0\xcf\x11\xe0": EXCEL, rb"\$FL[23]": SPSS,
+_READABLE = {rb"PAR1": PARQUET, rb"\xd0\xcf\x11\xe0": EXCEL, rb"\$FL[23]@\(#\)": SPSS,
              rb"<stata_dta>|[\x66-\x73][\0-\x02]\x01": STATA, rb".{400,600}SPSSPORT": SPSS_PORTABLE,
              rb"\0{12}\xc2\xea\x81\x60": SAS, rb"HEADER RECORD\*{7}LIB": SAS_TRANSPORT}
 _SAVE = "save it as CSV, Excel (.xlsx) or Parquet"
@@ -33,9 +33,9 @@ _UNREADABLE = {
     rb"\0{12}\xc2\xea\x81\x63": "a SAS catalog of formats: name the sas7bdat file beside it",
     rb".{8}ENCRYPTEDSAV": "an encrypted SPSS file: save it without a password",
     rb"RD[AX][23]\n|X\n\0\0\0[\x02\x03]": f"a file of R objects: {_SAVE}",
-    rb"ARROW1\0|FEA1": f"an Arrow or Feather file: {_SAVE}",
-    rb"7z\xbc\xaf|Rar!\x1a|.{257}ustar[\0 ]": "a 7z, RAR or tar archive: unpack it",
-    rb"\x09[\0\x02\x04\x08][\x04-\x10]\0": f"a workbook of Excel 4 or earlier: {_SAVE}",
+    rb"ARROW1\0|FEA1\0": f"an Arrow or Feather file: {_SAVE}",
+    rb"7z\xbc\xaf|Rar!\x1a|.{257}ustar(  )?\0": "a 7z, RAR or tar archive: unpack it",
+    rb"\x09[\0\x02\x04\x08][\x04\x06]\0": f"a workbook of Excel 4 or earlier: {_SAVE}",
     rb"(?i)(\xef\xbb\xbf)?\s*<(\?xml|!doctype html|html|table)\b": f"an HTML or XML document: {_SAVE}"}
 _IN_ZIP = {"xl/workbook.bin": "a binary workbook (.xlsb)", "META-INF/manifest.xml": "an OpenDocument file",
            "word/document.xml": "a Word document"}

@@ -74,9 +74,15 @@ class WorkbookTable(Table):
 
     def chunks(self, places: Sequence[int]) -> Iterator[list[Cells]]:
         self._require_unmerged(places)
+        # A number among text is text in every chunk, or else it would be two different identifiers.
+        is_text = [False] * len(places)
+        for _, row in self._rows():
+            is_text = [was or not (isinstance(row[place], (int, float)) or row[place] == "")
+                       for was, place in zip(is_text, places, strict=True)]
         for batch in itertools.batched(self._rows(), chunk_rows(len(self.titles)), strict=False):
             self.last_row = [self._text(cell, None) for cell in batch[-1][1]]
-            yield [self._cells([row[place] for _, row in batch], self.decimal_of(place)) for place in places]
+            yield [self._cells([row[place] for _, row in batch], self.decimal_of(place), as_text)
+                   for place, as_text in zip(places, is_text, strict=True)]
 
     def filled_rows(self) -> list[bool]:
         filled = {number for number, _ in self._rows()}
@@ -93,10 +99,10 @@ class WorkbookTable(Table):
                     raise TableError(f"the column {self.titles[place]!r} has merged cells: unmerge them, and "
                                      "give each its value", f"row {top + 1} of the sheet {self.sheet!r}")
 
-    def _cells(self, values: list[Any], mark: str | None) -> Cells:
-        if all(isinstance(each, (int, float)) or each == "" for each in values):
-            return Stored.of_floats(np.array([np.nan if each == "" else each for each in values], float))
-        return [self._text(each, mark) for each in values]
+    def _cells(self, values: list[Any], mark: str | None, as_text: bool) -> Cells:
+        if as_text:
+            return [self._text(each, mark) for each in values]
+        return Stored.of_floats(np.array([np.nan if each == "" else each for each in values], float))
 
     def _text(self, value: Any, mark: str | None) -> str:
         """A number among text must be written with the mark by which that text is read."""
