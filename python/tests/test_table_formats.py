@@ -184,6 +184,9 @@ def test_a_sas_transport_file_has_dates(tmp_path):
     pyreadstat.write_xport(pd.DataFrame({"day": [23395, None, 0], "age": [61.5, 2, None]}),
                            file := tmp_path / "a.xpt", variable_format={"day": "E8601DA10."})
     assert days(file, "day") == ["2024-01-20", None, "1960-01-01"] and numbers(file, "age") == [61.5, 2, None]
+    file.write_bytes(file.read_bytes()[:-50])
+    with pytest.raises(TableError, match="cut off"):
+        numbers(file, "age")
 
 
 @pytest.mark.parametrize("other", [1.5, "A7"])

@@ -20,6 +20,7 @@ READERS = {STATA: "read_dta", SPSS: "read_sav", SPSS_PORTABLE: "read_por", SAS: 
            SAS_TRANSPORT: "read_xport"}
 # The library reads a compressed file from its start for each block, so a block has several chunks.
 BLOCK_BYTES, BYTES_PER_CELL = 1 << 24, 64
+TRANSPORT_RECORD = 80  # bytes
 OLD_STATA_MISSING = 2.0**333  # up to Stata 5
 
 Formatter = Callable[[float], object]
@@ -66,6 +67,8 @@ class LabeledTable(Table):
     def __init__(self, path: pathlib.Path, stated: TableFormat, kind: str) -> None:
         self._library, self._path, self.kind = optional("pyreadstat", "formats"), path, kind
         self._options = {"encoding": stated.encoding} if stated.encoding and kind != SPSS_PORTABLE else {}
+        if kind == SAS_TRANSPORT and path.stat().st_size % TRANSPORT_RECORD:  # it states no number of rows
+            raise TableError("the SAS transport file is cut off: replace it", str(path))
         self._about = self._read(metadataonly=True)[1]
         self._labels = self._catalog_labels() if kind == SAS else self._about.variable_value_labels
         super().__init__(self._about.column_names, stated)
@@ -89,8 +92,9 @@ class LabeledTable(Table):
         files = self._path.with_suffix(".sas7bcat"), self._path.with_name("formats.sas7bcat")
         if not (catalog := next((each for each in files if each.exists()), None)):
             return {}
-        sets = self._call("read_sas7bcat", catalog)[1].value_labels
-        names = {title: re.sub(r"[\d.]+$", "", name) for title, name in self._about.variable_to_label.items()}
+        sets = {_format_name(name): labels
+                for name, labels in self._call("read_sas7bcat", catalog)[1].value_labels.items()}
+        names = {title: _format_name(name) for title, name in self._about.variable_to_label.items()}
         return {title: sets[name] for title, name in names.items() if name in sets}
 
     def file_labels(self, place: int) -> Mapping[str, str]:
@@ -138,6 +142,11 @@ class LabeledTable(Table):
                 texts = [_formatted(each, formatter) for each in distinct.tolist()]
                 return Printed(texts[place] for place in places.tolist())
         return Stored.of_floats(numbers)
+
+
+def _format_name(text: str) -> str:
+    """Leaves out the width, as in `SEX8.`."""
+    return text.upper().rstrip("0123456789.")
 
 
 def _formatted(value: float, formatter: Formatter) -> str:
