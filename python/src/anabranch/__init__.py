@@ -17,6 +17,7 @@ from anabranch.errors import AnabranchError, AnabranchWarning
 lazy from anabranch import methods as methods
 lazy from anabranch._questions.analyses.results import (
     AnalysisResult, BoostingResult, RegressionResult, SurvivalResult)
+lazy from anabranch._questions.studies.results import StudyResult
 lazy from anabranch._simulation.analyses import simulate_analysis
 lazy from anabranch._simulation.statistics import simulate_statistics
 lazy from anabranch._base.version import installed_version as _installed_version
@@ -37,8 +38,8 @@ lazy from anabranch.simulate import simulate
 
 __all__ = ["AnabranchError", "AnabranchWarning", "AnalysisResult", "Ask", "BoostingResult", "ClientMethod",
            "ExportedRun", "Invitation", "MethodRound", "ModelVersion", "PrivacyFloor", "RegressionResult",
-           "Result", "Run", "Runs", "SurvivalResult", "dp_sgd", "export_adapter", "follow", "join",
-           "load_export", "publish", "read_table", "replay_analysis", "simulate", "simulate_analysis",
+           "Result", "Run", "Runs", "StudyResult", "SurvivalResult", "dp_sgd", "export_adapter", "follow",
+           "join", "load_export", "publish", "read_table", "replay_analysis", "simulate", "simulate_analysis",
            "simulate_statistics"]
 
 

@@ -6,6 +6,7 @@ from __future__ import annotations
 import dataclasses
 import functools
 import pathlib
+from collections.abc import Iterator
 from typing import Any, NoReturn
 
 from anabranch._base.text_file import read_small
@@ -28,15 +29,30 @@ def read_yaml(file: pathlib.Path, keep_empty: bool = False, named: str | None = 
     nested: has top-level keys, and receives their values as dicts and lists, because names may contain dots
     lists: further keys for which `{}` is an empty value, instead of being left out
     """
+    root = _composed(file)
+    is_empty = root is None or root.tag.endswith(":null")
+    entries = {} if is_empty else _Flattener(file, named, nested or {}, lists).section(root, "")
+    return {key: value for key, value in entries.items() if keep_empty or value != []}
+
+
+def key_lines(file: pathlib.Path) -> dict[tuple[str, ...], int]:
+    """Returns the line of each key, by the keys that lead to it."""
+    def below(node: Any, path: tuple[str, ...]) -> Iterator[tuple[tuple[str, ...], int]]:
+        for key, value in node.value if node and node.id == "mapping" else ():
+            if key.id == "scalar" and not key.tag.endswith(":merge"):
+                yield (*path, key.value), key.start_mark.line + 1
+                yield from below(value, (*path, key.value))
+
+    return dict(below(_composed(file), ()))
+
+
+def _composed(file: pathlib.Path) -> Any:
     import yaml  # only runs need it
 
     try:
         content = read_small(file)
         _require_small(file, content)
-        root = yaml.compose(content, _loader())
-        is_empty = root is None or root.tag.endswith(":null")
-        entries = {} if is_empty else _Flattener(file, named, nested or {}, lists).section(root, "")
-        return {key: value for key, value in entries.items() if keep_empty or value != []}
+        return yaml.compose(content, _loader())
     except OSError as problem:
         raise AnabranchError(f"{file} cannot be read: {problem.strerror}") from None
     except yaml.reader.ReaderError:

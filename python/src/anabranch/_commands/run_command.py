@@ -65,8 +65,9 @@ def _parser() -> argparse.ArgumentParser:
     submit.add_argument("app", metavar="APP", help="the app's folder")
     statistics = add(_statistics, "summarize a table at the sites, and wait for the result", takes_run=False)
     add_columns(statistics)
-    analyze = add(_analyze, "fit a model or compute Table 1, and wait for the result", takes_run=False)
-    analyze.add_argument("file", metavar="FILE", help="the analysis, as YAML")
+    analyze = add(_analyze, "fit a model, compute Table 1 or run a study, and wait for the result",
+                  takes_run=False)
+    analyze.add_argument("file", metavar="FILE", help="the analysis or the study, as YAML")
     analyze.add_argument("--app", metavar="APP", help="for the kind app, the app that defines the analysis")
     evaluate = add(_evaluate, "have the sites score models, and wait for the result", takes_run=False)
     evaluate.add_argument("models", metavar="MODEL", nargs="+", help="RUN, RUN:best, or a .safetensors file")
@@ -84,6 +85,7 @@ def _parser() -> argparse.ArgumentParser:
         parser.add_argument("--statistics", metavar="RUN", help="give the app this statistics run's result")
     submit.add_argument("--from", dest="start_from", metavar="RUN[:best]",
                         help="start from the final or best model of this run")
+    add(_repeat, "ask a study or another question again on today's tables, and wait for the result")
     add(_list, "list all runs, and whom each waits for", takes_run=False)
     add(_sites, "list the sites with their connection, release, runs and last error", takes_run=False)
     resume = add(_resume, "continue a paused, suspended or refused run")
@@ -148,6 +150,10 @@ def _analyze(runs: Runs, given: Given) -> None:
     run = runs.submit_analysis(given.file, app=given.app, settings=dict(given.set),
                                sites=_chosen_sites(given), name=given.name, tags=dict(given.tag))
     _print_results(runs, [follow(runs, run, for_result=True)], given.format)
+
+
+def _repeat(runs: Runs, given: Given) -> None:
+    _print_results(runs, [follow(runs, runs.repeat(runs.show(given.run)), for_result=True)], given.format)
 
 
 def _evaluate(runs: Runs, given: Given) -> None:

@@ -12,13 +12,11 @@ from anabranch._base.documents import Document
 from anabranch._commands.output import print_json, print_rows
 from anabranch.errors import AnabranchError
 lazy from anabranch._base.yaml_file import read_yaml
-lazy from anabranch._questions.analyses.results import result_from
-lazy from anabranch._questions.totals.summary import SUPPRESSED, suppressed
+lazy from anabranch._questions.studies.results import result_for
+lazy from anabranch._questions.totals.summary import printed_rows
 lazy from anabranch._tables.column_spec import category_names
 lazy from anabranch._tables.keys import Keys, as_names
 lazy from anabranch._tables.preparation import Preparation
-
-SITE_LISTS = "withheld", "partly_withheld", "grouped"
 
 
 def add_columns(parser: argparse.ArgumentParser) -> None:
@@ -78,37 +76,19 @@ def print_statistics(result: Document, style: str) -> None:
     if style == "json":
         print_json(result)
         return
-    hidden = {"edges", "counts", "below", "above", "merged",
-              *(("variance", "other") if style == "table" else ())}
-    # A table with the columns of the sites' limits would be too wide, and its warnings have the same facts.
-    if style == "table" or not any(each.get(key) for each in result["columns"] for key in SITE_LISTS):
-        hidden |= {*SITE_LISTS, "max_error"}
-    # A CSV file keeps its columns numeric, and names the suppressed numbers in a further one.
-    rows = [{key: SUPPRESSED if style == "table" and key in suppressed(column) else value
-             for key, value in column.items() if key not in hidden} for column in result["columns"]]
-    for row, column in zip(rows, result["columns"], strict=True):
-        if "categories" in row:
-            row["categories"] = _counts_text(column)
-        if style != "table" and suppressed(column):
-            row[SUPPRESSED] = " ".join(suppressed(column))
-        row.update({key: " ".join(row[key]) for key in (*SITE_LISTS, "other_unit") if key in row})
-    print_rows(rows, style)
+    print_rows(printed_rows(result, style), style)
     if style == "table" and "flow" in result:
         print()
         print_rows(result["flow"], style)
 
 
-def _counts_text(column: Document) -> str:
-    counts = [(name, count) for name, count in column["categories"].items() if count is not None]
-    if merged := column.get("merged"):
-        counts.append((" or ".join([*merged["categories"], *["(other)"] * merged["other"]]), merged["count"]))
-    return ", ".join(f"{name}: {count}" for name, count in counts) or SUPPRESSED
-
-
 def print_analysis(document: Document, style: str) -> None:
-    result = result_from(document)
+    result = result_for(document)
     if style == "json":
         print_json(document)
+    elif style == "csv" and "table" not in document:
+        raise AnabranchError("a study has several tables: write them with 'anabranch run export RUN --output "
+                             "FOLDER'")
     elif style == "csv":
         print_rows(document["table"], style)
     else:

@@ -47,14 +47,22 @@ def observer(ask: Ask, sites: Sequence[str]) -> Replay:
     return start(ask, NO_LIMITS, Seat(sorted(sites), None))
 
 
+def _differ(before: str | Mapping[str, str], now: str | Mapping[str, str]) -> bool:
+    """A study reads other columns once the site has permitted another of its analyses."""
+    if isinstance(before, str) or isinstance(now, str):
+        return before != now
+    return any(before[name] != now[name] for name in before.keys() & now.keys())
+
+
 class QuestionSite:
-    """table: a digest of the rows, which must not change during the run
+    """table: a digest of the rows, which must not change during the run. A study has one for each column
 
     after_step: raises an error if the step has broken a limit
     on_sites: as in `Seat`
     """
 
-    def __init__(self, ask: Ask, limits: Limits, table: str, after_step: Callable[[], None] = lambda: None,
+    def __init__(self, ask: Ask, limits: Limits, table: str | Mapping[str, str],
+                 after_step: Callable[[], None] = lambda: None,
                  on_sites: Callable[[Sequence[str]], None] = lambda sites: None) -> None:
         self.ask, self.limits = ask, limits
         self._table, self._after_step, self._on_sites = table, after_step, on_sites
@@ -72,7 +80,7 @@ class QuestionSite:
         """folder: of the run's state"""
         self._folder, self._name = folder, name
         self._stored = documents.read(folder / FILE) if exists(folder / FILE) else {}
-        if self._stored.get("table", self._table) != self._table:
+        if _differ(self._stored.get("table", self._table), self._table):
             raise ShareableError("the table has changed since this site has sent sums of it: restore it and "
                                  "resume the run, or submit the question again")
 

@@ -24,11 +24,15 @@ lazy from anabranch._questions.analyses.reports import SECTIONS, report, with_cu
 lazy from anabranch._questions.analyses.results import (
     AnalysisResult,
     BoostingResult,
-    announced,
     result_from,
 )
 lazy from anabranch._questions.stored.analyses import replay
+lazy from anabranch._questions.studies import program as studies
+lazy from anabranch._questions.studies import results as study_results
+lazy from anabranch._questions.studies.definition import Study
+lazy from anabranch._questions.studies.stored import is_study
 lazy from anabranch._questions.totals.sum_log import FILE, SumLog, as_model
+lazy from anabranch._researcher.study_export import export_study
 lazy from anabranch._researcher.weights import open_safetensors
 
 
@@ -46,16 +50,20 @@ def stored_sums(run: Run) -> Iterator[Runs]:
 
 def decode(run: Run) -> Document:
     """This runs the code of an app's own analysis."""
-    analysis = Analysis.read(documents.read(run._file("input.json")))
-    archive = Archive.read(run._file("app.tar").read_bytes(), run.code) if analysis.kind == APP else None
+    given = documents.read(run._file("input.json"))
     sums, cohort = stored_sums(run), run._summed_sites()
+    if is_study(given):
+        study = Study.read(given)
+        return study_results.report(study, studies.replay(study, sums, cohort), cohort)
+    analysis = Analysis.read(given)
+    archive = Archive.read(run._file("app.tar").read_bytes(), run.code) if analysis.kind == APP else None
     with generator_of(archive, extra_of(run.settings)) as analyze:
         outcome = replay(analysis, sums, cohort, analyze)
     return report(analysis, outcome, cohort)
 
 
-def replay_analysis(folder: str | os.PathLike[str]) -> AnalysisResult:
-    """Recomputes the result of an analysis from its sums, and ignores the stored result.
+def replay_analysis(folder: str | os.PathLike[str]) -> AnalysisResult | study_results.StudyResult:
+    """Recomputes the result of an analysis or a study from its sums, and ignores the stored result.
 
     It needs no server and no data. For the kind "app", it runs the app's code.
 
@@ -66,10 +74,12 @@ def replay_analysis(folder: str | os.PathLike[str]) -> AnalysisResult:
     if not (path / FILE).exists() or (run := read_run(path)).task != "analysis":
         raise AnabranchError(f"{path} is not the folder of an analysis that has ended: write one with "
                              "'anabranch run export RUN --output FOLDER'")
-    return announced(decode(run))
+    return study_results.announced(decode(run))
 
 
 def export_file(document: Document, target: pathlib.Path) -> None:
+    if is_study(document):
+        raise AnabranchError("a study has several tables and plots: export it to a folder without a suffix")
     result = result_from(document)
     if target.suffix.lower() == ".csv":
         result.to_csv(target)
@@ -85,6 +95,9 @@ def export_file(document: Document, target: pathlib.Path) -> None:
 
 def export_beside(document: Document, folder: pathlib.Path) -> None:
     """Raises the analysis' error if it has no result."""
+    if is_study(document):
+        export_study(document, folder, export_beside)
+        return
     export_file(document, folder / "result.csv")
     (result := result_from(document)).save_plots(folder)
     if isinstance(result, BoostingResult):

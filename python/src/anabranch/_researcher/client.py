@@ -33,15 +33,18 @@ from anabranch._researcher.run import (
 from anabranch.errors import AnabranchError, AnabranchWarning
 lazy from anabranch._apps.archive import is_app
 lazy from anabranch._apps.folder import EXTRA, AppFolder
-lazy from anabranch._base.optional import optional
 lazy from anabranch._protocol.invitation import Invitation
 lazy from anabranch._protocol.invitation import invitation as read_invitation
 lazy from anabranch._protocol.privacy._pair_masks import FEWEST_SITES
 lazy from anabranch._protocol.privacy._schemes import BETWEEN_SITES, scheme_of
-lazy from anabranch._questions.analyses.given import Given, read_analysis
+lazy from anabranch._questions.analyses.given import Given
 lazy from anabranch._questions.analyses.prediction import FittedModel
 lazy from anabranch._questions.analyses.reports import analysis_of
-lazy from anabranch._questions.analyses.results import AnalysisResult, announced, result_from
+lazy from anabranch._questions.analyses.results import AnalysisResult
+lazy from anabranch._questions.evaluations.report import as_frame as evaluation_frame
+lazy from anabranch._questions.studies.given import read_question
+lazy from anabranch._questions.studies.results import StudyResult, announced, result_for
+lazy from anabranch._questions.studies.stored import is_study
 lazy from anabranch._questions.totals.prepared_query import query_of
 lazy from anabranch._questions.totals.query import Numeric
 lazy from anabranch._questions.totals.summary import as_frame, layout_difference
@@ -53,7 +56,7 @@ lazy from anabranch._researcher.provenance import changed_sites
 lazy from anabranch._researcher.remote import FILES, Remote, remote_of
 lazy from anabranch._researcher.results import result_of
 lazy from anabranch._researcher.sites import FILE as SITES
-lazy from anabranch._researcher.sites import rows_of, sites_of_runs, stored_sites
+lazy from anabranch._researcher.sites import outdated_at, rows_of, sites_of_runs, stored_sites
 lazy from anabranch._researcher.submission import App, Submission, Weights
 lazy from anabranch._tables.column_spec import Categories
 
@@ -118,7 +121,13 @@ class Runs:
     def _decoded(self, run: Run, task: str) -> Document:
         if task == "analysis" and self._needs_code(run):
             self._require_trust(run)
-        return result_of(run, task)
+        result = result_of(run, task)
+        if is_study(result) and (self._remote or exists(self._store / SITES)) and (sites := outdated_at(
+                self._remote.get("overview") if self._remote else documents.read(self._store / SITES), run)):
+            note = (f"the table of {', '.join(sites)} has changed since this study: 'anabranch run repeat "
+                    f"{run.id}' runs it again")
+            return result | {"outdated": sites, "notes": [note, *result["notes"]]}
+        return result
 
     def _current(self, run: Run | int, deadline: float = math.inf) -> Run:
         """Like `show`, but waits through an outage of a remote server."""
@@ -212,10 +221,10 @@ class Runs:
     def submit_analysis(self, analysis: Given, *, app: str | os.PathLike[str] | None = None,
                         settings: Mapping[str, object] | None = None, sites: Iterable[str] | None = None,
                         name: str | None = None, tags: Mapping[str, object] | None = None) -> Run:
-        """Queues a regression, a survival analysis or boosted trees on the sites' tables.
+        """Queues a regression, a survival analysis, boosted trees or a whole study on the sites' tables.
 
         Args:
-            analysis: A dict, or the path of a YAML file; see docs/analyses.md.
+            analysis: A dict, or the path of a YAML file; see docs/analyses.md and docs/studies.md.
             app: For the kind "app", the folder of the app that defines `analyze`.
             settings: Keys of federation.yaml. Three or more sites are masked by default, so the server
                 learns only the sums over all sites.
@@ -226,7 +235,7 @@ class Runs:
         Returns:
             The new `Run`, which `Runs.analysis` takes.
         """
-        asked, given, code = read_analysis(analysis, app is not None), dict(settings or {}), None
+        asked, given, code = read_question(analysis, app is not None), dict(settings or {}), None
         if app is not None:
             own = {key: given.pop(key) for key in [*given] if key.startswith(EXTRA)}
             code = App.of_folder(AppFolder(app), own)
@@ -234,7 +243,7 @@ class Runs:
                 given.setdefault(key, code.settings[key])
         return self.show(self._submission(sites, name, tags).analysis(asked, given, code))
 
-    def analysis(self, run: Run | int) -> AnalysisResult:
+    def analysis(self, run: Run | int) -> AnalysisResult | StudyResult:
         """Waits for an analysis run, and returns its result as `simulate_analysis` does.
 
         For the kind "app", the first call runs the app's code in this process.
@@ -242,7 +251,7 @@ class Runs:
         Args:
             run: The run or its id.
         """
-        return result_from(self._result(run, "analysis"))
+        return result_for(self._result(run, "analysis"))
 
     def submit_evaluation(self, model: Run | int | str | os.PathLike[str], *,
                           app: str | os.PathLike[str] | None = None, statistics: Run | int | None = None,
@@ -279,7 +288,9 @@ class Runs:
                 if app is not None or statistics is not None or isinstance(model, str) and ":" in model:
                     raise AnabranchError(f"run {run.id} is an analysis, so it has one model, and takes no "
                                          "app or statistics")
-                found = self._decoded(run, "analysis")
+                if is_study(found := self._decoded(run, "analysis")):
+                    raise AnabranchError(f"run {run.id} is a study: to score one of its models, add an entry "
+                                         "such as 'check: {kind: evaluation, model: main}' to its file")
                 return self.show(self._submission(sites, name, tags).evaluation_of_fit(
                     FittedModel.of(analysis_of(found), found["fit"]), str(run.id), dataset or "test", given))
             if app is None:
@@ -314,11 +325,7 @@ class Runs:
         """
         chosen = [runs] if isinstance(runs, (Run, int)) else runs
         results = list(map(self._result, chosen, itertools.repeat("evaluation")))  # adds no frame to warnings
-        frame = optional("pandas", "tables").DataFrame([dict(each["row"]) for each in results])
-        frame.attrs.update({curve: [each[curve] for each in results] for curve in ("roc", "calibration")})
-        frame.attrs.update({name: [each.get(name) for each in results]  # results of release 0.3 lack these
-                            for name in ("grouped", "withheld", "max_error", "flow")})
-        return frame.set_index("model") if results else frame
+        return evaluation_frame(results)
 
     def _result(self, run: Run | int, task: str) -> Document:
         result = self._decoded(self.wait(run) if self.show(run).task == task else self.show(run), task)
@@ -439,17 +446,35 @@ class Runs:
             found = self.wait(found, COMMAND_SECONDS)
         absent = [without] if isinstance(without, str) else [*without]
         if (found.phase, found.reason_code) == ("suspended", OLDER_QUESTION):
-            self._require_trust(found)
-            if unknown := sorted({*absent} - found.sites.keys()):
-                raise AnabranchError(f"run {found.id} has no site {', '.join(unknown)}")
-            sites = [name for name in documents.read(found.folder / "run.json")["sites"]
-                     if name not in absent and found.sites[name]["state"] != "left out"]
-            again = ask_again(found, self._submission(sites, found.name, found.tags),
-                              lambda label: self._model(label)[1])
+            again = self._asked_again(found, absent)
             manager.send(f"{found.id}/stop")
-            return self.show(again)
+            return again
         manager.send(f"{found.id}/resume", savepoint=savepoint, without=absent)
         return self.show(found)
+
+    def repeat(self, run: Run | int) -> Run:
+        """Asks the question of a run again, with the same sites and settings, on today's tables.
+
+        A site that has approved a study need not approve it again. See docs/studies.md.
+
+        Args:
+            run: A study, an analysis, a statistics run or an evaluation, or its id.
+
+        Returns:
+            The new `Run`.
+        """
+        if (found := self.show(run)).task == "training":
+            raise AnabranchError(f"run {found.id} trains a model, and asks no question: submit its app again")
+        return self._asked_again(found, ())
+
+    def _asked_again(self, run: Run, absent: Sequence[str]) -> Run:
+        self._require_trust(run)
+        if unknown := sorted({*absent} - run.sites.keys()):
+            raise AnabranchError(f"run {run.id} has no site {', '.join(unknown)}")
+        sites = [name for name in documents.read(run.folder / "run.json")["sites"]
+                 if name not in absent and run.sites[name]["state"] != "left out"]
+        return self.show(ask_again(run, self._submission(sites, run.name, run.tags),
+                                   lambda label: self._model(label)[1]))
 
     def drain(self, *, undo: bool = False) -> None:
         """Returns once no run has a job, so that Flink, Kafka or the server can be maintained.
@@ -490,6 +515,7 @@ class Runs:
             output: A `.safetensors` file for one model, or a new folder that `load_export` opens, with the
                 models, code, settings and reports. For an analysis, a `.csv` file gets its table, a
                 `.json` file its boosted trees, and a `.svg` file the forest plot of a regression.
+                The folder of a study has all of its tables and plots.
             version: Which model to write to a file: "final" (the default), "best" or "average".
             mlflow: An MLflow tracking URI for the settings and metrics.
             tensorboard: A TensorBoard log directory for the metrics.
@@ -499,7 +525,7 @@ class Runs:
             found = self.wait(found, COMMAND_SECONDS)
         has_result = found.task != "training" and is_complete(found) and (
             self._trusts(found) or not self._needs_code(found))
-        result = result_of(found, found.task) if has_result else {}
+        result = self._decoded(found, found.task) if has_result else {}
         if found.reason_code == NO_RESULT:
             raise AnabranchError(f"run {found.id} has no result (failed): {found.reason}")
         if not (target or mlflow or tensorboard):

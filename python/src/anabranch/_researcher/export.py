@@ -45,7 +45,7 @@ def export_folder(run: Run, result: Document, target: pathlib.Path) -> None:
     with new_folder(target) as draft:
         shutil.copytree(run.folder, draft, dirs_exist_ok=True, ignore=shutil.ignore_patterns(*unfinished))
         draft.chmod(0o700)  # it has got the mode of the store, which may be a read-only backup
-        if result and not exists(draft / "result.json"):
+        if "outdated" in result or result and not exists(draft / "result.json"):
             documents.write(draft / "result.json", result)
         if result and run.task == "analysis":
             analyses.export_beside(result, draft)

@@ -21,6 +21,8 @@ from anabranch._base.factory import built
 from anabranch._base.presence import exists
 from anabranch._questions.analyses.reports import require_result
 from anabranch._questions.analyses.results import AnalysisResult, announced
+from anabranch._questions.studies.results import StudyResult
+from anabranch._questions.studies.stored import is_study
 from anabranch._questions.totals.summary import as_frame
 from anabranch._researcher.app_predictions import matched
 from anabranch._researcher.run import ENDED, Run, read_run
@@ -43,7 +45,7 @@ class ExportedRun:
     Attributes:
         run: The `Run`, with its settings and provenance.
         model: The app's model with the exported weights, in evaluation mode. For an analysis, it is the
-            `AnalysisResult`.
+            `AnalysisResult`, and for a study the `StudyResult`.
     """
 
     def __init__(self, run: Run, version: str) -> None:
@@ -53,7 +55,9 @@ class ExportedRun:
         self._code: AppCode | None = None
         self._statistics = _statistics_of(run)
         if run.task == "analysis":
-            self.model = announced(require_result(_result_of(run)), f"about the model of run {run.id}: ")
+            result = require_result(_result_of(run))
+            self.model = (StudyResult(result) if is_study(result)
+                          else announced(result, f"about the model of run {run.id}: "))
             return
         has_adapter = version == "final" and exists(run.folder / ADAPTER)
         weights = None if has_adapter else run.model_file(version)
@@ -92,6 +96,9 @@ class ExportedRun:
         file = path if is_frame else pathlib.Path(path).expanduser()
         if not is_frame and not file.exists():
             raise AnabranchError(f"there is no file {file} to score")
+        if isinstance(self.model, StudyResult):
+            raise AnabranchError(f"run {self.run.id} is a study: choose one of its models in Python, as in "
+                                 "load_export(FOLDER).model[NAME].predict(TABLE)")
         if not (self._app and self._code):
             result: AnalysisResult = self.model
             return result._predict(file)

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Asks a question again that an earlier release has left unfinished."""
+"""Asks a question again, in this release's version: on changed tables, or after an upgrade."""
 
 from __future__ import annotations
 
@@ -12,6 +12,8 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
+from anabranch._questions.studies.definition import Study
+from anabranch._questions.studies.stored import is_study
 from anabranch._questions.totals.exchange import ALLOWED
 from anabranch._questions.totals.prepared_query import read_query
 from anabranch._questions.totals.query import LAYOUT
@@ -33,6 +35,8 @@ def ask_again(run: Run, submission: Submission, weights_of: Callable[[str], Weig
     asked: Document = documents.read(run._file("input.json"))
     if run.task == "statistics":
         return submission.statistics(dataclasses.replace(read_query(asked), layout=LAYOUT), settings)
+    if is_study(asked):
+        return submission.analysis(Study.read(asked).in_current_version(), settings, None)
     if run.task == "analysis":
         app = App.of_run(run)._replace(statistics=None) if is_app(run.code) else None
         return submission.analysis(Analysis.read({**asked, "version": VERSION}), settings, app)

@@ -14,6 +14,7 @@ from anabranch._base.documents import Document
 from anabranch._base.presence import exists
 from anabranch._base.tabulation import Lines, lines_of, table_cell
 from anabranch._protocol.privacy._schemes import in_words, scheme_of
+from anabranch._questions.studies.stored import FOLDER, is_study
 from anabranch._researcher import comparison, provenance
 from anabranch._researcher.comparison import Row
 from anabranch._researcher.run import Run, explanation
@@ -22,7 +23,7 @@ lazy from anabranch._protocol.privacy._shortening import METRIC as SHORTENED
 lazy from anabranch._questions.analyses.reports import SECTIONS, printed_lines, with_current_notes
 
 FILE = "report.html"
-MAX_CURVES, MAX_POINTS, MAX_ROWS = 3, 400, 30
+MAX_CURVES, MAX_POINTS, MAX_ROWS, STUDY_ROWS = 3, 400, 30, 2_000
 WIDTH, HEIGHT, LEFT, BOTTOM = 250, 130, 46, 18
 # Defaults that matter for a result, even if the run has not set them.
 ALWAYS_SHOWN = ("seed", "round.limit", "training.learning-rate", "training.batch-size", "training.epochs",
@@ -33,7 +34,8 @@ h1 { font-size: 20px; margin: 0 } h2 { font-size: 14px; margin: 1em 0 .2em; bord
 table { border-collapse: collapse } p { margin: .3em 0 } .warning { color: #b00020 }
 th, td { padding: 0 1em 0 0; text-align: left; vertical-align: top; overflow-wrap: anywhere }
 ul { columns: 2; list-style: none; margin: 0; padding: 0; overflow-wrap: anywhere }
-figure { display: inline-block; margin: .4em 1em 0 0 } svg text { font-size: 10px; fill: #555 }
+figure { display: inline-block; margin: .4em 1em 0 0 } svg[role] text { font-size: 10px; fill: #555 }
+figure, svg[viewBox] { max-width: 100%; height: auto }
 @media print { body { margin: 0; font-size: 11px } }"""
 
 
@@ -52,7 +54,8 @@ def write_report(folder: pathlib.Path, run: Run, rounds: Sequence[Row], site: st
              "<h2>Sites and data</h2>", *_data(run, given),
              "<h2>Protection</h2>", _pairs(_protection(run, rounds, epsilon)),
              "<h2>Results</h2>", *(_training(run, rounds, site) if run.task == "training"
-                                   else _result(run, result)),
+                                   else _study(folder, result) if is_study(result) and "error" not in result
+                                   else _result(run.task, result)),
              "<h2>Settings</h2>", _settings(run)]
     page = (f'<!DOCTYPE html>\n<html lang="en">\n<meta charset="utf-8">\n<title>{_text(title)}</title>\n'
             f"<style>{STYLE}\n</style>\n" + "\n".join(filter(None, parts)) + "\n</html>\n")
@@ -162,22 +165,37 @@ def _curve(name: str, points: Sequence[tuple[int, float]]) -> str:
             + "</svg></figure>")
 
 
-def _result(run: Run, result: Document) -> list[str]:
+def _study(folder: pathlib.Path, study: Document) -> list[str]:
+    """It has whole tables, and the plots that have been written to the folder."""
+    def figures(files: Iterable[pathlib.Path]) -> list[str]:
+        return [f"<figure>{file.read_text('utf-8')}</figure>" for file in sorted(files)]
+
+    changed = ", ".join(study.get("outdated", ()))
+    parts = [_note(study["title"]),
+             changed and _note(f"The table of {changed} has changed since this run.", "warning"),
+             *figures(folder.glob("flow.svg"))]
+    for entry in study["analyses"]:
+        parts += [f"<h3>{_text(entry['name'])}</h3>", *_result(entry["task"], entry["result"], STUDY_ROWS),
+                  *figures((folder / FOLDER / entry["name"]).glob("*.svg"))]
+    return parts
+
+
+def _result(task: str, result: Document, most: int = MAX_ROWS) -> list[str]:
     if not result or "error" in result:
         return [_note(result.get("error", "The folder has no decoded result."))]
-    if run.task == "analysis":
+    if task == "analysis":
         result = with_current_notes(result)
         parts = [_note(result["title"]), _pairs(result["facts"]),
-                 _table(printed_lines(result.get("overview") or result["table"])),
+                 _table(printed_lines(result.get("overview") or result["table"]), most),
                  *(part for name, title in SECTIONS.items() if name in result
-                   for part in (_note(title), _table(printed_lines(result[name]))))]
-    elif run.task == "evaluation":
+                   for part in (_note(title), _table(printed_lines(result[name]), most)))]
+    elif task == "evaluation":
         parts = [_pairs(result["row"])]
     else:
         shown = "column", "count", "missing", "mean", "std", "50%"
         parts = [_table(lines_of([{key: column[key] for key in shown if key in column}
-                                  for column in result["columns"]]))]
-    if run.task != "analysis" and "flow" in result:
+                                  for column in result["columns"]]), most)]
+    if task != "analysis" and "flow" in result:
         parts += [_note(SECTIONS["flow"]), _table(lines_of(result["flow"]))]
     return [*parts, *map(_note, result.get("notes", ()))]
 
@@ -195,10 +213,10 @@ def _pairs(pairs: Iterable[Sequence[object]]) -> str:
                                if value not in (None, "") and value is not False) + "</table>"
 
 
-def _table(lines: Lines) -> str:
+def _table(lines: Lines, most: int = MAX_ROWS) -> str:
     rows = "".join("<tr>" + "".join(f"<{tag}>{_text(cell)}</{tag}>" for cell in line) + "</tr>"
-                   for index, line in enumerate(lines[:MAX_ROWS + 1]) for tag in ["td" if index else "th"])
-    more = len(lines) - 1 - MAX_ROWS
+                   for index, line in enumerate(lines[:most + 1]) for tag in ["td" if index else "th"])
+    more = len(lines) - 1 - most
     return f"<table>{rows}</table>" + (_note(f"The folder's files have {more} more rows.") if more > 0
                                        else "")
 

@@ -30,6 +30,12 @@ def rows_of(listing: Document, is_current: bool, source: object) -> list[Documen
         raise AnabranchError(f"{source} is damaged ({problem!r}): restart the server") from None
 
 
+def outdated_at(listing: Document, run: Run) -> list[str]:
+    """The sites that have reported a change of their table since they have answered a study."""
+    name = f"{run.id}-{documents.read(run.folder / 'run.json')['uid'][:8]}"
+    return [site["name"] for site in listing["sites"] if name in site.get("outdated", ())]
+
+
 def _state(stored: str, is_current: bool) -> str:
     return stored if is_current or stored not in ("online", "offline") else "unknown"
 

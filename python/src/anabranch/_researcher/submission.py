@@ -27,6 +27,7 @@ from anabranch._questions.analyses import own_analysis
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.studies.definition import Study
 from anabranch._questions.totals.exchange import (
     MAX_SITES,
     publish_totals,
@@ -136,12 +137,12 @@ class Submission:
                                     protocol=PROTOCOL)
         return _Members(answer["sites"], can_stream=not answer["openers"])
 
-    def analysis(self, analysis: Analysis, settings: Mapping[str, object], app: App | None) -> int:
+    def analysis(self, analysis: Analysis | Study, settings: Mapping[str, object], app: App | None) -> int:
         own = {key: value for key, value in (app.settings if app else {}).items() if key.startswith(EXTRA)}
         own |= settings_of_question(settings)
         members = self._members("analysis", own)
         with generator_of(app.archive if app else None, extra_of(own)) as analyze:
-            if analyze:  # the operator needs it to run on an empty table
+            if analyze and isinstance(analysis, Analysis):  # the operator needs it to run on an empty table
                 next(own_analysis.program(analysis, Rows.empty(analysis), analyze), None)
         name = app.name if app else analysis.permission
         return self._question("analysis", name, own, analysis.run_input(), members, app)

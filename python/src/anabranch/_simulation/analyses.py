@@ -14,14 +14,18 @@ from anabranch._apps.folder import AppFolder, extra_of
 from anabranch._base.shareable import ShareableError
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import COX, GLM, Analysis
-from anabranch._questions.analyses.given import Given, read_analysis
+from anabranch._questions.analyses.given import Given
 from anabranch._questions.analyses.reports import report
-from anabranch._questions.analyses.results import AnalysisResult, announced
+from anabranch._questions.analyses.results import AnalysisResult
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.analyses.site import analysis_site
 from anabranch._questions.disclosure.limits import FEWEST_SITES, Limits
 from anabranch._questions.disclosure.seat import Seat
+from anabranch._questions.studies.definition import Study
+from anabranch._questions.studies.given import read_question
+from anabranch._questions.studies.results import StudyResult, announced
 from anabranch._simulation.rehearsal import RehearsedSite, at_each, sites_of
+from anabranch._simulation.studies import simulate_study
 from anabranch._simulation.totals import in_process, run_sites
 from anabranch._site.policy import site_rules
 from anabranch.errors import AnabranchWarning
@@ -30,25 +34,29 @@ from anabranch.errors import AnabranchWarning
 def simulate_analysis(tables: Mapping[str, Any] | Iterable[Any], analysis: Given, *,
                       masked: bool | None = None,
                       app: str | os.PathLike[str] | None = None, researcher: str | None = None
-                      ) -> AnalysisResult:
-    """Runs an analysis with the broker, the Flink job and a site for each table on this machine.
+                      ) -> AnalysisResult | StudyResult:
+    """Runs an analysis or a study on this machine, with the broker, the Flink job and a site for each table.
 
     A site that is given as its site.yaml applies that file's rules. Tables alone have no limits, but an
     `AnabranchWarning` says if sites with default settings would refuse a regression. See docs/simulation.md.
 
     Args:
         tables: The sites' tables, in a dict by site name or in a list. Each is a pandas DataFrame, the path
-            of a CSV or Parquet file, or the path of the site's site.yaml.
-        analysis: A dict, or the path of a YAML file.
+            of a CSV or Parquet file, or the path of the site's site.yaml. For a study that reads several
+            datasets, it can be a dict with the table of each.
+        analysis: A dict, or the path of a YAML file; see docs/analyses.md and docs/studies.md.
         masked: Whether to use secure aggregation, which needs three sites. By default, it is used if there
             are that many and one is given as its site.yaml.
         app: For the kind "app", the folder of the app that defines `analyze`.
         researcher: Who would submit the run. By default, it may fit anybody's permission in a site.yaml.
 
     Returns:
-        A `RegressionResult`, `SurvivalResult` or `BoostingResult`, or else an `AnalysisResult`.
+        A `RegressionResult`, `SurvivalResult` or `BoostingResult`, or else an `AnalysisResult`. A study gives
+        a `StudyResult`.
     """
-    asked, folder = read_analysis(analysis, app is not None), None if app is None else AppFolder(app)
+    asked, folder = read_question(analysis, app is not None), None if app is None else AppFolder(app)
+    if isinstance(asked, Study):
+        return announced(simulate_study(tables, asked, masked, researcher))
     sites = sites_of(tables, site_rules.ANALYSIS, asked.run_input(), masked, researcher, folder is not None)
 
     def read(site: RehearsedSite) -> Rows:

@@ -7,7 +7,7 @@ import dataclasses
 from collections.abc import Sequence
 
 from anabranch._base.documents import Document
-from anabranch._site import site_sets
+from anabranch._site import site_sets, study_approvals
 from anabranch._site.offers import Offer
 from anabranch._site.policy import site_rules
 from anabranch._site.policy.permissions import TRAINING
@@ -26,6 +26,8 @@ class Disclosure:
     untold: the run's other sites that must consent, and that the server has not told yet
     exposes: the same, whether they have been told or not
     approved_for: the `asked_for` that the site's approval covers; None without an approval
+    is_study: whether the run is a study
+    is_partial: whether `own` concerns only a study's analyses by site, so that it leaves the others hidden
     """
 
     question: Question
@@ -35,6 +37,8 @@ class Disclosure:
     exposes: Sequence[str]
     untold: Sequence[str]
     approved_for: Sequence[str] | None
+    is_study: bool = False
+    is_partial: bool = False
 
     @property
     def needs_approval(self) -> bool:
@@ -48,7 +52,8 @@ class Disclosure:
     @property
     def shows_own(self) -> bool:
         """An approval for another reason is no consent to the site's own totals."""
-        return self.own.is_given or bool(self.own.why) and self.approved_for is not None
+        return self.own.is_given or (
+            bool(self.own.why) and self.approved_for is not None and not self.is_partial)
 
     @property
     def why(self) -> str:
@@ -62,16 +67,19 @@ def disclosure_of(offer: Offer, given: Document | None, config: SiteConfig, fold
     """Raises AnabranchError if the run's input cannot be read."""
     use = site_rules.Use.of(offer.task, given, offer.has_app)
     run, sites = folder.run(offer), offer.sites or []
-    question = Question(run.name, use.dataset, sites, site_sets.requested(run))
-    differences = [] if offer.task == TRAINING else site_sets.differences(folder.path, question)
+    question = site_sets.question_of(run, use.dataset, sites)
+    differences = [] if offer.task == TRAINING else site_sets.differences(folder.path, question, use.datasets)
     differing = {*offer.exposed}.union(*(each.sites for each in differences))
     # Each site of the run decides for itself. Those that remain decide for one that has left.
     asked_for = set() if config.allows_site_totals else differing & {folder.name}
     asked_for |= set() if config.consents_to_all else differing.difference(sites)
     exposes = {site for each in differences for site in each.unaware}
+    approved_for = folder.approved_for(offer)
+    if approved_for is None and use.entries and (earlier := study_approvals.approval_of(folder, offer)):
+        approved_for = earlier["exposed"]
     return Disclosure(question, site_rules.consent_of(config, use, offer.protection, len(sites)), differences,
                       sorted(asked_for), sorted(exposes), sorted(exposes.difference(offer.exposed)),
-                      folder.approved_for(offer))
+                      approved_for, bool(use.entries), bool(use.entries) and offer.protection == "masked")
 
 
 def clear(disclosure: Disclosure, offer: Offer, folder: SiteFolder) -> None:

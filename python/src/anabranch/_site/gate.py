@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 from typing import NamedTuple
 
 from anabranch._apps import signatures
@@ -82,6 +83,10 @@ def permission_for(offer: Offer, given: Document | None, config: SiteConfig, fol
     if not config.permissions:
         return None
     use = site_rules.Use.of(offer.task, given, offer.has_app)
+    if use.entries:
+        refused = site_rules.refused_entries(config, given, offer.submitter)
+        return _joined([each for name, own in use.entries.items() if name not in refused
+                        for each in site_rules.fitting(config, own, offer.submitter)[:1]])
     fitting = site_rules.fitting(config, use, offer.submitter)
     if use.dataset is None and (earlier := answered.entries(folder, offer)) and earlier[-1]["permission"]:
         # Otherwise one model could learn from the datasets of two permissions.
@@ -91,6 +96,25 @@ def permission_for(offer: Offer, given: Document | None, config: SiteConfig, fol
         named = _named_datasets(offer, config, folder)
         fitting.sort(key=lambda each: -len(named & set(each.datasets)))
     return fitting[0] if fitting else None
+
+
+@dataclasses.dataclass(frozen=True)
+class _Several(Permission):
+    """The permissions of a study whose analyses fit different ones."""
+
+    terms: str = ""
+
+    def __str__(self) -> str:
+        return self.terms
+
+
+def _joined(permissions: list[Permission]) -> Permission | None:
+    used = list({each.name: each for each in permissions}.values())
+    if len(used) < 2:
+        return used[0] if used else None
+    return _Several(" and ".join(each.name for each in used), used[0].researchers,
+                    list(dict.fromkeys(name for each in used for name in each.datasets)), [], [],
+                    used[0].until, "; ".join(map(str, used)))
 
 
 def _named_datasets(offer: Offer, config: SiteConfig, folder: SiteFolder) -> set[str]:

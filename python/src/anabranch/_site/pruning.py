@@ -15,7 +15,7 @@ from anabranch._training.client import sent_log
 from anabranch.errors import AnabranchError
 
 # These say what the run was, and keep a restored server from having the site answer it a second time.
-_MARKERS = "task.json", "finished.json", "closed", NO_RESULT, provenance.FILE
+_MARKERS = "task.json", "finished.json", "closed", NO_RESULT, provenance.FILE, provenance.INPUTS
 # The records of what has left the site.
 _ACCOUNTS = sent_log.FILE, "releases"
 # Every start creates these, and `prune` deletes them before anything in "state".

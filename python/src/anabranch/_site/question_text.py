@@ -17,8 +17,11 @@ from anabranch._questions.analyses import question_keys
 from anabranch._questions.analyses.definition import EVALUATION, TABLE_ONE, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.unit_check import PROFILES
+from anabranch._questions.studies.definition import Evaluation, Study
+from anabranch._questions.studies.stored import is_study
 from anabranch._questions.totals.prepared_query import preparation_of, read_query
 from anabranch._questions.totals.query import Query
+from anabranch._site import study_text
 from anabranch._site.policy.permissions import STATISTICS
 from anabranch._site.policy.site_rules import ANALYSIS
 from anabranch._tables.criteria import Criterion
@@ -57,6 +60,8 @@ def words_of(task: str, given: Document | None) -> list[str]:
     """The lines contain users' text as it is. Raises AnabranchError if the input cannot be read."""
     if task == STATISTICS:
         return list(_statistics(read_query(given)))
+    if task == ANALYSIS and is_study(given):
+        return list(study_text.whole(words_by_name(given)))
     if task == ANALYSIS:
         analysis = Analysis.read(given)
         return [*_analysis(analysis), *["@site shows this site's own totals"] * analysis.is_by_site]
@@ -67,6 +72,13 @@ def words_of(task: str, given: Document | None) -> list[str]:
             *["counts the rows that each criterion excludes"] * bool(model.analysis.preparation.criteria),
             *_lines({"dataset": (given or {}).get("dataset")}), "the model:",
             *(f"  {line}" for line in (*_analysis(model.analysis), *_lines(fit)))]
+
+
+def words_by_name(study: Document | None) -> dict[str, list[str]]:
+    return {name: [f"scores the predictions of the model {own.model} against the outcome",
+                   *_lines({"dataset": own.dataset}), *_preparation(own.analysis.preparation)]
+            if isinstance(own := entry.question, Evaluation) else words_of(entry.task, entry.fields())
+            for name, entry in Study.read(study).entries.items()}
 
 
 def listed(names: Iterable[object]) -> str:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from anabranch._apps.archive import Archive
 from anabranch._base.presence import exists
 from anabranch._base.printable import printable
+from anabranch._site import study_approvals
 from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.gate import (
     UNAPPROVED,
@@ -35,7 +36,9 @@ def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[st
     for offer in offers:
         yield from summary(offer, config, folder)
         if offer in runs:
-            yield from ("To take part in exactly this run, with these sites, or to stay out of it:",
+            what = ("this study, also if it is repeated on changed data"
+                    if _disclosure(offer, config, folder).is_study else "this run")
+            yield from (f"To take part in exactly {what}, with these sites, or to stay out of it:",
                         f"  {command} approve {approval_of(offer, config, folder)}",
                         f"  {command} decline {folder.name_of(offer)}")
         yield ""
@@ -92,6 +95,8 @@ def approve_run(config: SiteConfig, folder: SiteFolder, approval: str) -> Offer:
                              "with 'anabranch site review', and copy the command below it")
     if lacks_approval(offer, config, disclosure):
         folder.approve_run(offer, disclosure.asked_for)
+        if disclosure.is_study and (study := folder.input(str(offer.input))):
+            study_approvals.approve(folder, offer, study, disclosure.asked_for)
     return offer
 
 

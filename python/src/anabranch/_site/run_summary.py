@@ -8,13 +8,14 @@ from collections.abc import Iterator
 from anabranch._base.documents import Document
 from anabranch._base.printable import printable
 from anabranch._protocol.privacy._schemes import in_words
+from anabranch._site import study_approvals, study_text
 from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.gate import objection, permission_for
 from anabranch._site.offers import Offer
 from anabranch._site.policy.permissions import TRAINING
 from anabranch._site.policy.site_config import SiteConfig
-from anabranch._site.policy.site_rules import TASKS, Use
-from anabranch._site.question_text import is_question, listed, words_of
+from anabranch._site.policy.site_rules import TASKS, Use, refused_entries
+from anabranch._site.question_text import is_question, listed, words_by_name, words_of
 from anabranch._site.site_folder import SiteFolder
 from anabranch.errors import AnabranchError
 
@@ -36,8 +37,9 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
     if is_question(offer.task, offer.has_app):
         try:
             use = Use.of(offer.task, given, offer.has_app)
-            lines, kind = [f"reads {_dataset(str(use.dataset), config)}", *words_of(kind, given)], use.kind
-            is_by_site = use.shows_site_totals
+            words = _study(offer, given, config, folder) if given and use.entries else words_of(kind, given)
+            lines = [*(f"reads {_dataset(name, config)}" for name in use.datasets), *words]
+            kind, is_by_site = use.kind, use.shows_site_totals
         except AnabranchError:
             lines, obstacle = [UNREADABLE], obstacle if given else None
     elif offer.task not in TASKS or config.permissions and not permission:
@@ -68,6 +70,19 @@ def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[st
     if obstacle or UNREADABLE not in lines:
         lines += [f"{obstacle.state}: {obstacle.detail}" if obstacle else "permitted"]
     yield from (f"  {printable(line)}" for line in lines)
+
+
+def _study(offer: Offer, given: Document, config: SiteConfig, folder: SiteFolder) -> Iterator[str]:
+    own, earlier = study_approvals.approval_of(folder, offer), study_approvals.amended(folder, offer, given)
+    if earlier and not own:
+        yield f"amends the study that this site has approved as run {earlier['run'].partition('-')[0]}"
+        yield from study_text.difference(words_by_name(earlier["study"]), words_by_name(given))
+    else:
+        yield from words_of(offer.task, given)
+    if own and own["run"] != folder.run(offer).name:
+        yield f"repeats the study that this site has approved as run {own['run'].partition('-')[0]}"
+    for name, (cause, _) in refused_entries(config, given, offer.submitter).items():
+        yield f"the site does not answer {name}: {cause}"
 
 
 def _shown(offer: Offer, disclosure: Disclosure, site: str) -> Iterator[str]:

@@ -26,6 +26,7 @@ from anabranch._site.copies import OwnProcess, place_of
 from anabranch._site.gate import FINISHED, RUNNING
 from anabranch._site.mailbox import HEARTBEAT_SECONDS, Mailbox
 from anabranch._site.offers import Offer, Standing, offers_of, standing_in, suspended_in
+from anabranch._site.outdated import OutdatedStudies
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.provenance import ProvenanceWatch
 from anabranch._site.site_folder import SiteFolder
@@ -88,8 +89,10 @@ class _Loop:
         self._downloaded: dict[str, int] = {}
         self._checked_at = 0.0
         self._problems: dict[str, str] = {}
+        self._outdated = OutdatedStudies(folder, lambda: settings.config)
 
     def run(self) -> NoReturn:
+        self._outdated.start()
         while True:
             has_news = self._receive()
             with self._outliving("inbox"):
@@ -112,7 +115,8 @@ class _Loop:
         for uid, restores in self._supervisor.restores.items():
             used[uid] = {**used.get(uid, {}), "restores": restores}
         return {**self._identity, "maxRuns": config.max_runs, "runs": runs,
-                "downloadedBytes": self._downloaded, "provenance": used, "process": self._process.report()}
+                "downloadedBytes": self._downloaded, "provenance": used, "process": self._process.report(),
+                **({"outdated": self._outdated.runs} if self._outdated.runs else {})}
 
     @contextlib.contextmanager
     def _outliving(self, step: str) -> Iterator[None]:

@@ -46,10 +46,13 @@ class Difference(NamedTuple):
     unaware: frozenset[str]
 
 
-def clearance_in(run: pathlib.Path) -> Callable[[Sequence[str]], None]:
-    """The `on_sites` of a run's process. If consent is missing, the service ends the process meanwhile."""
+def clearance_in(run: pathlib.Path, dataset: str | None = None) -> Callable[[Sequence[str]], None]:
+    """The `on_sites` of a run's process. If consent is missing, the service ends the process meanwhile.
+
+    dataset: for a study, which can read several
+    """
     def await_clearance(contributing: Sequence[str]) -> None:
-        documents.write(run / _REQUEST, {"sites": sorted(contributing)})
+        documents.write(run / _REQUEST, {"sites": sorted(contributing), "dataset": dataset})
         while is_requested(run):
             time.sleep(_POLL_SECONDS)
 
@@ -60,9 +63,10 @@ def is_requested(run: pathlib.Path) -> bool:
     return exists(run / _REQUEST)
 
 
-def requested(run: pathlib.Path) -> list[str] | None:
-    """The contributing sites for which the run's process awaits clearance."""
-    return list(documents.read(run / _REQUEST)["sites"]) if is_requested(run) else None
+def question_of(run: pathlib.Path, dataset: str | None, sites: Sequence[str]) -> Question:
+    """It has the contributing sites for which the run's process awaits clearance, if there are any."""
+    request = documents.read(run / _REQUEST) if is_requested(run) else {}
+    return Question(run.name, request.get("dataset") or dataset, sites, request.get("sites"))
 
 
 def clear(state: pathlib.Path, run: pathlib.Path, question: Question) -> None:
@@ -73,19 +77,25 @@ def clear(state: pathlib.Path, run: pathlib.Path, question: Question) -> None:
     delete(run / _REQUEST)
 
 
-def differences(state: pathlib.Path, question: Question) -> list[Difference]:
-    """Compares with the questions that were cleared before this one. Later ones are compared with it."""
+def differences(state: pathlib.Path, question: Question, datasets: Sequence[str | None] = ()
+                ) -> list[Difference]:
+    """Compares with the questions that were cleared before this one. Later ones are compared with it.
+
+    datasets: all that the run reads. A study can have several sets of contributing sites in each
+    """
     known = [Question(**entry) for entry in _entries(state)]
     own = [each for each in known if (each.run, each.sites) == (question.run, question.sites)]
-    if question.contributing is None and own:
-        question = own[-1]
+    own += [question] * (question.contributing is not None)
+    own += [question._replace(dataset=name, contributing=None) for name in datasets or [question.dataset]
+            if all(name != each.dataset for each in own)]
     found: dict[tuple[frozenset[str], frozenset[str]], Difference] = {}
-    for earlier in known[:known.index(question)] if question in known else known:
-        if earlier.run != question.run and earlier.dataset == question.dataset:
-            sites = frozenset(earlier.contributing or ()) ^ frozenset(_expected(question, earlier))
-            if 0 < len(sites) < FEWEST_SITES:
-                unaware = sites.difference(earlier.sites)
-                found[sites, unaware] = Difference(earlier.run, sites, unaware)
+    for each in own:
+        for earlier in known[:known.index(each)] if each in known else known:
+            if earlier.run != each.run and earlier.dataset == each.dataset:
+                sites = frozenset(earlier.contributing or ()) ^ frozenset(_expected(each, earlier))
+                if 0 < len(sites) < FEWEST_SITES:
+                    unaware = sites.difference(earlier.sites)
+                    found[sites, unaware] = Difference(earlier.run, sites, unaware)
     return list(found.values())
 
 

@@ -38,7 +38,7 @@ from anabranch._site.offers import Offer, Standing
 from anabranch._site.past_runs import NO_RESULT
 from anabranch._site.policy.permissions import TRAINING, Permission
 from anabranch._site.policy.site_config import SiteConfig
-from anabranch._site.policy.site_rules import Use, conflicts
+from anabranch._site.policy.site_rules import Use, conflicts, refused_entries
 from anabranch._site.question_text import is_question, words_of
 from anabranch._site.run_process import RunProcess
 from anabranch._site.site_folder import SiteFolder
@@ -303,6 +303,7 @@ class Supervisor:
             min_cell=config.min_cell, min_pooled_cell=config.min_pooled_cell,
             shows_own=disclosure.shows_own, tables=_formats(config, data.values()),
             shows_tree_cells=bool(config.trees["allow_small_tree_cells"]),
+            refused=refused_entries(config, self._inputs.get(offer.input), offer.submitter),
             subsets=str(self._folder.path / answered_rows.FILE),
             token_callback=named_callback(), place=self.place,
             max_memory=config.max_memory, launch=config.launch, share_errors=config.share_errors,
@@ -322,8 +323,8 @@ def _data(offer: Offer, given: Document | None, config: SiteConfig, permission: 
         return config.data
     if not permission:
         raise AnabranchError("its permission has just ended")
-    dataset = Use.of(offer.task, given, offer.has_app).dataset
-    return {name: config.data[name] for name in permission.datasets if dataset in (None, name)}
+    datasets = Use.of(offer.task, given, offer.has_app).datasets
+    return {name: config.data[name] for name in permission.datasets if not datasets or name in datasets}
 
 
 def _formats(config: SiteConfig, paths: Collection[pathlib.Path]) -> dict[str, Document]:

@@ -39,6 +39,7 @@ from anabranch._protocol.transport import shared_job, token_source
 from anabranch._protocol.wire.records import Fields
 from anabranch._protocol.wire.signing_key import read_signing_key
 from anabranch._questions.evaluations.app_models import evaluate
+from anabranch._questions.studies.stored import is_study
 from anabranch._site import (
     analysis_runs,
     copies,
@@ -47,6 +48,7 @@ from anabranch._site import (
     provenance,
     restores,
     site_sets,
+    study_runs,
     watchdog,
     working_folder,
 )
@@ -168,6 +170,8 @@ def _take_part(folder: pathlib.Path, config: WorkerConfig, saves: bool) -> str:
     if config.task == "statistics":
         return analysis_runs.summarize(invitation, folder, config, paths, floor)
     sys.argv[1:] = []  # some libraries parse it
+    if config.task == "analysis" and is_study(config.input):
+        return study_runs.answer(invitation, folder, config, floor)
     if config.task == "analysis":
         generator = analyze_of(import_app(folder / "code"), config.extra) if is_app(config.code) else None
         return analysis_runs.analyze(invitation, folder, config, paths, floor, generator)

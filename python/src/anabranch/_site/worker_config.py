@@ -24,6 +24,7 @@ class WorkerConfig:
     floor: the arguments of the site's privacy floor
     min_cell, min_pooled_cell: as in site.yaml
     shows_own: whether the site has consented to its own totals in this run, in site.yaml or by an approval
+    refused: the cause and the remedy for each analysis of a study that site.yaml does not permit
     subsets: the file of remembered subsets
     place: from `copies.place_of`
     holds_round: whether the round waits while the site retries after an error
@@ -48,6 +49,7 @@ class WorkerConfig:
     min_pooled_cell: int | None = None
     shows_own: bool = False
     shows_tree_cells: bool = False
+    refused: Mapping[str, Sequence[str]] = dataclasses.field(default_factory=dict)
     subsets: str | None = None
     place: str = ""
     max_memory: int | None = None

@@ -28,19 +28,20 @@ def of(document: Document) -> dict[str, str]:
     return {name: draw(document) for name, (applies, draw) in wanted.items() if applies}
 
 
-class _Figure:
-    """Both axes begin at 0. labels: of the rows, in place of a vertical axis"""
+class Figure:
+    """labels: of the rows, in place of a vertical axis. start: of the horizontal one"""
 
     def __init__(self, title: str, across: tuple[str, float], up: tuple[str, float] = ("", 1),
-                 labels: Sequence[str] = ()) -> None:
+                 labels: Sequence[str] = (), start: float = 0) -> None:
+        self._start = start
         self._left = 70 + CHARACTER * max(map(len, labels), default=0)
         self._bottom = TOP + (ROW * (len(labels) + 1) if labels else HEIGHT)
         self._most = across[1] or 1, len(labels) + 1 if labels else up[1] or 1
         self._parts, self._legend = list[str](), 0
         self._width = max(self._left + WIDTH + 30, 20 + 8 * len(title))
         self._text(10, 16, title, 'font-weight="bold"')
-        self.line([(0, self._most[1]), (0, 0), (self._most[0], 0)], "#888", 1)
-        for tick in forest_plot.ticks(0, self._most[0], False):
+        self.line([(start, self._most[1]), (start, 0), (self._most[0], 0)], "#888", 1)
+        for tick in forest_plot.ticks(start, self._most[0], False):
             self._text(self.at((tick, 0))[0], self._bottom + 14, f"{tick:.6g}", 'text-anchor="middle"')
         self._text(self._left + WIDTH / 2, self._bottom + 34, across[0], 'text-anchor="middle"')
         numbers = [(each, f"{each:.6g}") for each in forest_plot.ticks(0, self._most[1], False)]
@@ -49,7 +50,7 @@ class _Figure:
         self._text(-TOP - HEIGHT / 2, 14, up[0], 'text-anchor="middle" transform="rotate(-90)"')
 
     def at(self, point: Point) -> Point:
-        return (round(self._left + WIDTH * point[0] / self._most[0], 1),
+        return (round(self._left + WIDTH * (point[0] - self._start) / (self._most[0] - self._start), 1),
                 round(self._bottom - (self._bottom - TOP) * point[1] / self._most[1], 1))
 
     def _text(self, x: float, y: float, content: str, more: str = "") -> None:
@@ -85,7 +86,7 @@ class _Figure:
 
 def _curves(document: Document) -> str:
     analysis, table = document["analysis"], document["table"]
-    figure = _Figure(document["title"], (analysis["time"], max((row["time"] for row in table), default=1)),
+    figure = Figure(document["title"], (analysis["time"], max((row["time"] for row in table), default=1)),
                      ("probability of survival", 1))
     for group, own in itertools.groupby(table, lambda row: row["group"]):
         color = figure.series(f"{analysis['group']} = {group}" if analysis["group"] else group)
@@ -93,7 +94,7 @@ def _curves(document: Document) -> str:
     return figure.svg()
 
 
-def _steps(figure: _Figure, rows: Sequence[Document], key: str, color: str) -> None:
+def _steps(figure: Figure, rows: Sequence[Document], key: str, color: str) -> None:
     """A row's value holds until the next row, also if that one has no value."""
     steps = zip(rows, [*rows[1:], rows[-1]], strict=True)
     for has_value, stretch in itertools.groupby(steps, lambda pair: pair[0][key] is not None):
@@ -108,7 +109,7 @@ def _balance(document: Document) -> str:
     rows = sorted((row for row in document["balance"] if None not in (row[key] for key in SMDS)),
                   key=lambda row: -abs(row["SMD"]))
     most = 1.05 * max([BALANCED, *(abs(row[key]) for row in rows for key in SMDS)])
-    figure = _Figure("Balance before and after weighting", ("absolute standardized mean difference", most),
+    figure = Figure("Balance before and after weighting", ("absolute standardized mean difference", most),
                      labels=[row["variable"][:LONGEST_NAME] for row in rows])
     figure.line([(BALANCED, 0), (BALANCED, len(rows) + 1)], "#bbb", 1)
     for key, name in zip(SMDS, ("without weights", "with weights"), strict=True):
@@ -122,7 +123,7 @@ def _overlap(document: Document) -> str:
     sizes = {row["group"]: row["rows"] for row in document["effective_sizes"]}
     bins = [row | {"density": row["rows"] / sizes[row["group"]] / (row["to"] - row["from"])}
             for row in document["overlap"]]
-    figure = _Figure("Overlap of the propensity scores", ("propensity score", 1),
+    figure = Figure("Overlap of the propensity scores", ("propensity score", 1),
                      ("density", 1.05 * max(row["density"] for row in bins)))
     for group, own in itertools.groupby(bins, lambda row: row["group"]):
         outline = [(0, 0), *((row[end], row["density"]) for row in own for end in ("from", "to")), (1, 0)]

@@ -42,8 +42,9 @@ class CloseAnswers:
         self._earlier = self._read()
         self._repeated = {frozenset(each.conditions) for each in self._earlier}
         self._chosen: list[tuple[RowSet, Answer]] = []
+        self._watched: list[tuple[RowSet, Answer]] = []
         self._compared: set[int] = set()
-        self._is_new = False
+        self.is_new = False
 
     def _read(self) -> list[Answer]:
         """After a restart, the answers that others have stored since this turn's are no longer earlier."""
@@ -78,10 +79,12 @@ class CloseAnswers:
                     is_new, bool(own), is_small(differences[len(sets):], self._own).any()]))])
             is_close = is_few.any(axis=1)
             if not is_close[:len(sets)].any():
-                self._is_new |= bool(is_new)
+                self.is_new |= bool(is_new)
                 self._chosen += [(each, self._answer(each, columns, index))
                                  for index, each in enumerate(sets)]
-                return [*further, *own], bool(attempts.any() or has_own), bool(is_watched or is_close[-1])
+                is_watched = is_watched or is_close[-1]
+                self._watched += [(watched, _NO_ROWS)] if watched and not is_watched else []
+                return [*further, *own], bool(attempts.any() or has_own), bool(is_watched)
             shares = shares or (yield from self._shares(groups))
             able = [index for index, share in enumerate(shares) if share]
             moved = np.flatnonzero(is_close[1:len(sets)]).tolist() or able[:1]
@@ -90,11 +93,29 @@ class CloseAnswers:
             attempts[moved] += 1
         return None
 
+    @property
+    def answers(self) -> list[Answer]:
+        return [answer for _, answer in self._chosen]
+
+    def follows(self, other: CloseAnswers) -> bool:
+        """Whether the other's sets were among the earlier answers when this turn began."""
+        return any(each.id == other._chosen[0][1].id for each in self._earlier)
+
+    def close_to(self, others: Sequence[CloseAnswers]) -> Program[list[bool]]:
+        """Whether the sets of each would have changed this turn's choice, had they been earlier answers."""
+        pairs = [(index, (rows.bits ^ theirs.bits).bit_count()) for index, other in enumerate(others)
+                 for theirs, answer in other._chosen for rows, own in [*self._chosen, *self._watched]
+                 if answer.concerns(own.columns)]
+        owners, differences = np.array(pairs, np.int64).T
+        is_few = yield from self._limits.is_few(differences, vetoes=self._own > 1)
+        self._compared |= {answer.id for other in others for answer in other.answers}
+        return [bool(is_few[owners == index].any()) for index in range(len(others))]
+
     def commit(self) -> Program[bool]:
         """Stores the chosen sets. Returns False if another run has meanwhile stored one that may be close."""
-        if not self._is_new:
+        if not self.is_new:
             return True
-        self._memory.add([answer for _, answer in self._chosen])
+        self._memory.add(self.answers)
         later = [each for each in self._read() if each.id not in self._compared]
         is_close = any(is_small(self._differences(
             [rows], [], [each for each in later if each.concerns(answer.columns)]),

@@ -150,12 +150,15 @@ def select(cohort: Cohort, limits: Limits, groups: Groups | None = None, columns
         alone = Chosen([[index] for index in range(len(parts))])
         return Selection(Chosen(parts), [alone] * len(columns),
                          flow_chart.counted(cohort.preparation, cohort.flow, size, limits))
-    turns = (_Turn(cohort, limits, groups, parts, turn) for turn in itertools.count())
+    number, on_rows = 0, limits.seat.on_rows
     while True:
-        rows, is_close = yield from (turn := next(turns)).rows()
+        rows, is_close = yield from (turn := _Turn(cohort, limits, groups, parts, number)).rows()
         chosen = yield from together(map(turn.values, columns))
+        if on_rows and not (yield from on_rows(turn.answers)):
+            continue
         if (yield from turn.answers.commit()):
             break
+        number += 1
     flow = cohort.flow._replace(further=len(rows.left_out), has_further=rows.has_further, is_close=is_close)
     return Selection(rows, chosen,
                      flow_chart.counted(cohort.preparation, flow, size - len(rows.left_out), limits))

@@ -5,6 +5,9 @@ from __future__ import annotations
 
 import dataclasses
 from collections.abc import Callable, Sequence
+from typing import Any
+
+from anabranch._questions.totals.program import Program
 
 
 @dataclasses.dataclass(frozen=True)
@@ -14,12 +17,14 @@ class Seat:
     name: this site's, or None for a party that only replays the sums
     secret: from which the site draws its pads. It must be the same after a restart
     on_sites: gets the sites that add rows, before any value leaves. It may raise an error
+    on_rows: in a study, gets the `CloseAnswers` of a turn, and returns whether its rows may stand
     """
 
     sites: Sequence[str] = ("this site",)
     name: str | None = "this site"
     secret: bytes = dataclasses.field(default=bytes(32), repr=False)
     on_sites: Callable[[Sequence[str]], None] = lambda sites: None
+    on_rows: Callable[[Any], Program[bool]] | None = None
 
     @property
     def position(self) -> int | None:

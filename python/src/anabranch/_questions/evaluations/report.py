@@ -4,8 +4,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Any
 
 from anabranch._base.documents import Document
+from anabranch._base.optional import optional
 from anabranch._questions.evaluations.site_scores import AUC, LABELS
 
 _BINARY = {"events": "events", "sensitivity": "pooled sensitivity", "specificity": "pooled specificity",
@@ -41,3 +43,12 @@ def report(found: Document, sites: Sequence[str], model: object) -> Document:
         for key, label in _BINARY.items():
             row += [[label, result[key]], *interval(key, label)]
     return result | {"row": row}
+
+
+def as_frame(results: Sequence[Document]) -> Any:
+    """A pandas DataFrame with a row for each model."""
+    frame = optional("pandas", "tables").DataFrame([dict(each["row"]) for each in results])
+    frame.attrs.update({curve: [each[curve] for each in results] for curve in ("roc", "calibration")})
+    frame.attrs.update({name: [each.get(name) for each in results]  # results of release 0.3 lack these
+                        for name in ("grouped", "withheld", "max_error", "flow")})
+    return frame.set_index("model") if results else frame

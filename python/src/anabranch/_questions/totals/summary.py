@@ -17,6 +17,7 @@ PERCENTILES = 5, 25, 50, 75, 95
 QUANTILES = [f"{percent}%" for percent in PERCENTILES]
 NUMBERS = "mean", "variance", "std", *QUANTILES
 SUPPRESSED = "suppressed"
+SITE_LISTS = "withheld", "partly_withheld", "grouped"
 
 
 def without_other_units(preparation: Preparation, found: Sequence[str], columns: list[Document]) -> list[str]:
@@ -48,6 +49,36 @@ def suppressed(column: Document) -> list[str]:
     if column.get("count") == 0 or "other_unit" in column or "max_error" in column:
         return []
     return [key for key in keys if not (column.get("count") == 1 and key in ("variance", "std"))]
+
+
+def printed_rows(result: Document, style: str) -> list[Document]:
+    """style: "table" or "csv" """
+    hidden = {"edges", "counts", "below", "above", "merged",
+              *(("variance", "other") if style == "table" else ())}
+    # A table with the columns of the sites' limits would be too wide, and its warnings have the same facts.
+    if style == "table" or not any(each.get(key) for each in result["columns"] for key in SITE_LISTS):
+        hidden |= {*SITE_LISTS, "max_error"}
+    # A CSV file keeps its columns numeric, and names the suppressed numbers in a further one.
+    rows = [{key: SUPPRESSED if style == "table" and key in suppressed(column) else value
+             for key, value in column.items() if key not in hidden} for column in result["columns"]]
+    for row, column in zip(rows, result["columns"], strict=True):
+        if "categories" in row:
+            row["categories"] = _counts_text(column)
+        if style != "table" and suppressed(column):
+            row[SUPPRESSED] = " ".join(suppressed(column))
+        row.update({key: " ".join(row[key]) for key in (*SITE_LISTS, "other_unit") if key in row})
+    return rows
+
+
+def category_counts(column: Document) -> list[tuple[str, int]]:
+    counts = [(name, count) for name, count in column["categories"].items() if count is not None]
+    if merged := column.get("merged"):
+        counts.append((" or ".join([*merged["categories"], *["(other)"] * merged["other"]]), merged["count"]))
+    return counts
+
+
+def _counts_text(column: Document) -> str:
+    return ", ".join(f"{name}: {count}" for name, count in category_counts(column)) or SUPPRESSED
 
 
 def frame_for_app(result: Document) -> Any:

@@ -6,7 +6,7 @@ from __future__ import annotations
 import dataclasses
 import functools
 import json
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from anabranch._base.documents import Document
@@ -17,6 +17,8 @@ from anabranch._questions.analyses import versions
 from anabranch._questions.analyses.definition import APP, BOOSTING, EVALUATION, PERMISSIONS, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.studies.definition import Study
+from anabranch._questions.studies.stored import STUDY, is_study
 from anabranch._questions.totals.prepared_query import preparation_of, read_query
 from anabranch._questions.totals.query import LAYOUT
 from anabranch._site.policy.permissions import STATISTICS, TRAINING, Permission, lacking
@@ -37,6 +39,7 @@ class Use:
     kind: as a permission lists it
     dataset, columns: None and empty for an app that opens the files itself
     layout: of the totals of statistics
+    entries: of a study, by name. Each is judged as a run of its own
     """
 
     kind: str
@@ -45,10 +48,16 @@ class Use:
     analysis: Analysis | None = None
     preparation: Preparation = NONE
     layout: int | None = None
+    entries: Mapping[str, Use] = dataclasses.field(default_factory=dict)
+
+    @property
+    def datasets(self) -> list[str]:
+        return list(dict.fromkeys(filter(None, (each.dataset for each in [self, *self.entries.values()]))))
 
     @property
     def shows_site_totals(self) -> bool:
-        return bool(self.analysis and self.analysis.is_by_site and self.kind != EVALUATION)
+        return (bool(self.analysis and self.analysis.is_by_site and self.kind != EVALUATION)
+                or any(each.shows_site_totals for each in self.entries.values()))
 
     @staticmethod
     def of(task: str, given: Document | None, has_app: bool) -> Use:
@@ -65,6 +74,10 @@ class Use:
             return Use(task, query.dataset,
                        preparation.sources([*names, *preparation.selecting]) if preparation
                        else names, None, preparation, query.layout)
+        if task == ANALYSIS and is_study(given) and not has_app:
+            study = Study.read(given)
+            return Use(STUDY, study.datasets[0], entries={name: Use.read(each.task, each.alone(), False)
+                                                          for name, each in study.entries.items()})
         if task == ANALYSIS:
             analysis = Analysis.read(given)
             return Use(APP if has_app else analysis.permission, analysis.dataset, analysis.sources, analysis,
@@ -132,8 +145,22 @@ def objection(config: SiteConfig, task: str, given: Document | None, submitter: 
     except AnabranchError as problem:
         what = "these statistics" if task == STATISTICS else "this analysis"
         return RefusalError(f"the site may need a newer release for {what}: {problem}", UPGRADE, "outdated")
+    refusals = [_against(config, each, submitter, has_app) for each in use.entries.values() or [use]]
+    return refusals[0] if all(refusals) else None
+
+
+def _against(config: SiteConfig, use: Use, submitter: str | None, has_app: bool = False
+             ) -> RefusalError | None:
     return (_without_permission(config, use, submitter) or (None if has_app else _not_opted_in(config, use))
             or _not_prepared(config, use) or _beyond_tree_limits(config, use))
+
+
+def refused_entries(config: SiteConfig, given: Document | None, submitter: str | None
+                    ) -> dict[str, list[str]]:
+    """The cause and the remedy for each analysis of a study that the site refuses. It answers the others."""
+    entries = Use.of(ANALYSIS, given, False).entries if is_study(given) else {}
+    return {name: [refusal.cause, refusal.remedy] for name, use in entries.items()
+            if (refusal := _against(config, use, submitter))}
 
 
 def limits_of(config: SiteConfig, is_masked: bool) -> Limits:
@@ -180,9 +207,14 @@ def conflicts(config: SiteConfig) -> Iterator[str]:
 
 
 def _require_current(task: str, given: Document | None, use: Use) -> None:
+    for each in use.entries.values():
+        if each.analysis:
+            versions.require_current(each.analysis.version)
+        else:
+            versions.require_current(each.layout, LAYOUT)
     if task == STATISTICS:
         versions.require_current(use.layout, LAYOUT)
-    elif use.analysis:  # in an evaluation, the model keeps the version that it was fitted with
+    elif use.analysis or use.entries:  # an evaluated model keeps the version that it was fitted with
         versions.require_current((given or {}).get("version"))
 
 

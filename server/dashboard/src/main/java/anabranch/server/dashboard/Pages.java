@@ -10,7 +10,7 @@ final class Pages {
 
   private static final String D3 = "/META-INF/resources/webjars/d3/7.9.2/dist/d3.min.js";
   private static final String RESULTS =
-      "summary.js downloads.js plots.js results.js forest.js analyses.js";
+      "summary.js downloads.js plots.js results.js forest.js analyses.js studies.js";
 
   private Pages() {}
 

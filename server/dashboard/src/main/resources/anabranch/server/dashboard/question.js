@@ -36,8 +36,17 @@ const QUESTION_KEYS = new Map([
   ["differs_by_site", ["stated to differ by site", valueText]],
 ]);
 
+/** What all analyses share comes first, and then a line for each. */
+function studyTerms(analyses) {
+  const terms = analyses.map(each => questionTerms({ ...each?.task !== "analysis" && { kind: each?.task }, ...each?.input }));
+  const isShared = ([label, text]) => terms.length > 1 && terms.every(own => own.some(term => term[0] === label && term[1] === text));
+  const line = own => own.filter(term => !isShared(term)).map(([label, text]) => `${label}: ${text.replaceAll("\n", ", ")}`).join("; ");
+  return [...(terms[0] ?? []).filter(isShared), ...analyses.map((each, index) => [String(each?.name), line(terms[index])])];
+}
+
 /** As [label, text]. */
 function questionTerms({ format, version, layout, categories, ...question }) {
+  if (question.kind === "study" && Array.isArray(question.analyses)) return studyTerms(question.analyses);
   return entriesOf({ ...question, categories: categories ?? null }).map(([key, value]) => {
     const [label, textOf] = QUESTION_KEYS.get(key) ?? [key, valueText];
     try {

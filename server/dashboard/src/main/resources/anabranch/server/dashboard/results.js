@@ -45,7 +45,7 @@ function addTable(section, title, rows, columns = columnsOf(rows)) {
 
 function addHeading(section, run, title) {
   const caption = section.append("div").attr("class", "caption");
-  caption.append("h2").text(globalThis.runPage ? `Result: ${title}` : `Run ${run.id}: ${title}`);
+  caption.append("h2").text(`${run.entry ?? (globalThis.runPage ? "Result" : `Run ${run.id}`)}: ${title}`);
   addDownload(caption, `the whole result of run ${run.id}`, `run-${run.id}-result.json`, () => JSON.stringify(results.get(run.id)));
 }
 
@@ -102,7 +102,7 @@ const isSuppressed = (column, name) => column[name] === null && column.count !==
 
 function addStatistics(section, run) {
   const { columns, sites, notes } = results.get(run.id);
-  addHeading(section, run, `statistics of ${run.app} at ${siteNames(sites)}`);
+  addHeading(section, run, `statistics${run.app ? ` of ${run.app}` : ""} at ${siteNames(sites)}`);
   addNotes(section, notes);
   const rows = columns.map(column =>
     Object.fromEntries(["column", "count", "missing", "mean", "std", "25%", "50%", "75%"].map(name => [name, column[name]])));
@@ -127,8 +127,8 @@ function calibrationCaveat(all) {
 
 function addEvaluations(section, evaluations) {
   const all = evaluations.map(run => results.get(run.id)), rows = all.map(result => Object.fromEntries(result.row));
-  const names = evaluations.map(run => `Run ${run.id}`), file = `run-${evaluations.map(run => run.id).join("-")}`;
-  if (globalThis.runPage) addHeading(section, evaluations[0], `evaluation at ${siteNames(all[0].sites)}`);
+  const names = evaluations.map(run => run.entry ?? `Run ${run.id}`), file = `run-${evaluations.map(run => run.id).join("-")}`;
+  if (globalThis.runPage || evaluations[0].entry) addHeading(section, evaluations[0], `evaluation at ${siteNames(all[0].sites)}`);
   else section.append("h2").text("Evaluation");
   addNotes(section, all.flatMap(result => result.notes));
   const byMeasure = columnsOf(rows).map(measure => ({ measure, ...Object.fromEntries(names.map((name, index) => [name, rows[index][measure]])) }));
@@ -172,7 +172,8 @@ function drawResults(shown) {
     const evaluations = ready.filter(run => run.task === "evaluation");
     if (evaluations.length) addEvaluations(parent.append("section"), evaluations);
     ready.filter(run => run.task === "statistics").forEach(run => addStatistics(parent.append("section"), run));
-    ready.filter(run => run.task === "analysis").forEach(run => addAnalysis(parent.append("section"), run));
+    ready.filter(run => run.task === "analysis")
+      .forEach(run => results.get(run.id).kind === "study" ? addStudy(parent, run) : addAnalysis(parent.append("section"), run));
   }
   fitFigures();
 }

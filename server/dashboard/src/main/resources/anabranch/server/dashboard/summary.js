@@ -44,6 +44,9 @@ function explanation(run) {
 
 const dataChanges = run => run.dataChangedAt && `the data changed during the run at ${run.dataChangedAt.join(", ")}`;
 
+const outdatedText = run => run.outdatedAt?.length
+  && `the table of ${run.outdatedAt.join(", ")} has changed since: 'anabranch run repeat ${run.id}' runs the study again`;
+
 /** What the run waits for, or why it has ended. */
 function details(run) {
   const reason = explanation(run);
@@ -54,5 +57,5 @@ function details(run) {
   const errors = d3.groups(failed, ([, site]) => site.detail)
     .map(([detail, sites]) => `${sites.map(([name]) => name).join(", ")} failed: ${detail}`);
   const hint = isSuspended(run) && "it can be resumed";
-  return [round, reason, ...errors, dataChanges(run), hint].filter(Boolean).join("; ");
+  return [round, reason, ...errors, dataChanges(run), outdatedText(run), hint].filter(Boolean).join("; ");
 }

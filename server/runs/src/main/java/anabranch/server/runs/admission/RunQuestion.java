@@ -30,7 +30,7 @@ final class RunQuestion {
 
   private static final int MAX_NAME_BYTES = 1 << 10;
   private static final List<String> LONG_MEMBERS =
-      List.of("sites", "sourceSites", "columns", "model", "query", "derive", "where");
+      List.of("sites", "sourceSites", "columns", "model", "query", "derive", "where", "analyses");
 
   /** Shared with the Python package. */
   private static final JsonNode DESCRIPTION = description();
@@ -84,10 +84,38 @@ final class RunQuestion {
       asked.put("unreadableInput", true);
       return;
     }
+    if (run.definition().task().equals(RunDefinition.ANALYSIS)
+        && input.path("kind").asText().equals("study")) {
+      addStudy(asked, input.path("analyses"));
+    } else {
+      addQuestion(asked, run.definition().task(), input);
+    }
+  }
+
+  /** The datasets and columns of all analyses come first, in case the rest is abridged. */
+  private static void addStudy(ObjectNode asked, JsonNode entries) {
+    Set<JsonNode> datasets = new LinkedHashSet<>();
+    Set<JsonNode> columns = new LinkedHashSet<>();
+    ObjectNode analyses = asked.objectNode();
+    for (JsonNode entry : entries) {
+      ObjectNode own = analyses.putObject(entry.path("name").asText());
+      String task = entry.path("task").asText();
+      addQuestion(own, task, entry.path("input"));
+      if (task.equals(RunDefinition.EVALUATION)) {
+        own.put("from", entry.at("/input/model").asText()).remove("columns");
+      }
+      own.path("datasets").forEach(datasets::add);
+      own.path("columns").forEach(columns::add);
+    }
+    asked.putArray("datasets").addAll(datasets);
+    asked.putArray("columns").addAll(columns);
+    asked.set("analyses", analyses);
+  }
+
+  private static void addQuestion(ObjectNode asked, String task, JsonNode input) {
     // Sites strip names, and take this dataset for an analysis that names none.
     asked.putArray("datasets").add(input.path("dataset").asText("train").strip());
     Set<String> columns = new LinkedHashSet<>();
-    String task = run.definition().task();
     if (task.equals(RunDefinition.STATISTICS)) {
       input.path("columns").forEach(column -> columns.add(column.path("name").asText().strip()));
       asked.set("columns", tableColumns(columns, input));

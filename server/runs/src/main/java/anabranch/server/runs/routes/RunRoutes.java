@@ -261,7 +261,9 @@ public final class RunRoutes implements RunSource {
       return result;
     }
     if (curve.group(2).equals("summary")) {
-      return RunSummaries.withResult(run).putPOJO("models", run.models().keySet());
+      return RunSummaries.withResult(run)
+          .putPOJO("models", run.models().keySet())
+          .putPOJO("outdatedAt", sites.outdatedAt(run));
     }
     if (curve.group(2).equals("question")) {
       // The input of other tasks is the result of an earlier run.

@@ -24,6 +24,8 @@ import java.util.Objects;
  * @param heartbeatSeconds after which a site repeats its report even without runs; 0 if it does not
  * @param downloadedBytes what a site has downloaded for each run, by uid
  * @param provenance what a site has used in each run, by uid
+ * @param outdated the studies whose tables have changed since, each as its id and the start of its
+ *     uid
  * @param process null for unmasking servers, and for sites up to release 0.5
  */
 @Internal
@@ -38,6 +40,7 @@ public record Outbox(
     @JsonInclude(JsonInclude.Include.NON_DEFAULT) int heartbeatSeconds,
     @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Long> downloadedBytes,
     @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Provenance> provenance,
+    @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> outdated,
     @JsonInclude(JsonInclude.Include.NON_NULL) SiteProcesses.Sender process) {
   public static final Outbox EMPTY = new Outbox(null, 0, null, null, 0);
 
@@ -48,6 +51,7 @@ public record Outbox(
   private static final String FEATURE_OF_0_5 = "low-rank-layout-2";
 
   private static final int MAX_RELEASE_LENGTH = 64;
+  private static final int MAX_OUTDATED = 100;
 
   public Outbox {
     key = Objects.requireNonNullElse(key, "");
@@ -58,6 +62,11 @@ public record Outbox(
         protocol == 0 && features.contains(FEATURE_OF_0_5) ? ProtocolVersion.RELEASE_0_5 : protocol;
     downloadedBytes = downloadedBytes == null ? Map.of() : Map.copyOf(downloadedBytes);
     provenance = provenance == null ? Map.of() : Map.copyOf(provenance);
+    outdated =
+        Objects.requireNonNullElse(outdated, List.<String>of()).stream()
+            .filter(run -> run != null && run.matches("\\d{1,9}-[0-9a-f]{8}"))
+            .limit(MAX_OUTDATED)
+            .toList();
     release =
         release == null
             ? null
@@ -72,7 +81,7 @@ public record Outbox(
       Map<String, SiteState> runs,
       Map<String, String> deals,
       int protocol) {
-    this(key, maxRuns, runs, deals, protocol, null, null, 0, null, null, null);
+    this(key, maxRuns, runs, deals, protocol, null, null, 0, null, null, null, null);
   }
 
   /**

@@ -5,6 +5,7 @@ import anabranch.protocol.Internal;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.SiteState;
+import com.fasterxml.jackson.annotation.JsonInclude;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -45,6 +46,7 @@ public final class SiteList {
   /**
    * @param state {@code online}, {@code offline}, {@code runs twice}, {@code never connected},
    *     {@code revoked}, or {@code unknown} for an idle site that sends no heartbeat
+   * @param outdated as in {@link Outbox}
    */
   public record Row(
       String name,
@@ -53,7 +55,12 @@ public final class SiteList {
       String release,
       List<Part> runs,
       List<Request> awaitingApproval,
-      Fault lastError) {
+      Fault lastError,
+      @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> outdated) {
+
+    public Row {
+      outdated = outdated == null ? List.of() : List.copyOf(outdated);
+    }
 
     /** The same without any mention of other runs. */
     public Row within(Set<Integer> ids) {
@@ -64,11 +71,14 @@ public final class SiteList {
           release,
           runs.stream().filter(part -> ids.contains(part.id())).toList(),
           awaitingApproval.stream().filter(request -> ids.contains(request.run())).toList(),
-          lastError != null && ids.contains(lastError.run()) ? lastError : null);
+          lastError != null && ids.contains(lastError.run()) ? lastError : null,
+          outdated.stream()
+              .filter(run -> ids.contains(Integer.valueOf(run.split("-")[0])))
+              .toList());
     }
 
     private Row withoutTime() {
-      return new Row(name, state, null, release, runs, awaitingApproval, lastError);
+      return new Row(name, state, null, release, runs, awaitingApproval, lastError, outdated);
     }
   }
 
@@ -108,6 +118,12 @@ public final class SiteList {
 
   public List<Row> rows() {
     return rows;
+  }
+
+  /** The sites whose table has changed since they have answered this study. */
+  public List<String> outdatedAt(Run run) {
+    String name = "%d-%.8s".formatted(run.id(), run.definition().uid());
+    return rows.stream().filter(row -> row.outdated().contains(name)).map(Row::name).toList();
   }
 
   public boolean has(String site) {
@@ -187,7 +203,11 @@ public final class SiteList {
                   .map(
                       run -> new Request(run.id(), run.definition().app(), run.definition().code()))
                   .toList(),
-              faults.get(name)));
+              faults.get(name),
+              heard
+                  .map(each -> each.report().outdated())
+                  .or(() -> old.map(Row::outdated))
+                  .orElse(null)));
     }
     rows = List.copyOf(next);
     store(now);

@@ -78,6 +78,24 @@ class RunQuestionTest {
   }
 
   @Test
+  void studyHasTheColumnsOfAllItsAnalyses() throws IOException {
+    String input =
+        """
+        {"format": 1, "kind": "study", "analyses": [
+          {"name": "main", "task": "analysis", "input": {"outcome": "died", "terms": ["age"]}},
+          {"name": "labs", "task": "statistics",
+           "input": {"dataset": "labs", "columns": [{"name": "age"}], "where": {"hiv": {}}}},
+          {"name": "check", "task": "evaluation", "input": {"model": "main", "dataset": "test"}}]}
+        """;
+    JsonNode asked = asked(store(1, "analysis", input, Map.of()));
+
+    assertThat(asked.get("columns")).hasToString("[\"died\",\"age\",\"hiv\"]");
+    assertThat(asked.get("datasets")).hasToString("[\"train\",\"labs\",\"test\"]");
+    assertThat(asked.at("/analyses/main/model/outcome").asText()).isEqualTo("died");
+    assertThat(asked.at("/analyses/check/from").asText()).isEqualTo("main");
+  }
+
+  @Test
   void longModelIsAbridgedAndKeepsItsColumns() throws IOException {
     List<String> terms = IntStream.range(0, 999).mapToObj(index -> "column " + index).toList();
     JsonNode asked =

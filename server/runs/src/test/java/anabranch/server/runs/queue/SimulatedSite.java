@@ -83,6 +83,7 @@ final class SimulatedSite {
             20,
             null,
             provenance,
+            null,
             null);
     heardAt = world.seconds();
   }

@@ -72,6 +72,17 @@ class SiteListTest {
   }
 
   @Test
+  void outdatedStudiesOutliveTheReportAndAreHiddenWithTheirRuns() throws IOException {
+    hear("north", "{\"format\": 1, \"outdated\": [\"3-0123abcd\", \"x\", \"4-0123abcd\"]}");
+    rowsAfter(1, List.of(), "north");
+    heard.clear();
+
+    Row row = rowsAfter(2, List.of(), "north").getFirst();
+    assertThat(row.outdated()).containsExactly("3-0123abcd", "4-0123abcd");
+    assertThat(row.within(Set.of(4)).outdated()).containsExactly("4-0123abcd");
+  }
+
+  @Test
   void lastSeenOutlivesTheReport() throws IOException {
     hear("north", CURRENT);
     rowsAfter(1, List.of(), "north");
