@@ -10,13 +10,13 @@ from analysis_sites import fitted, pd
 from treatment_study import (
     CATEGORIES,
     CONFOUNDERS,
+    Reference,
     influences,
     logistic,
     matrix,
     pooled,
     propensity,
     tables,
-    weights_of,
 )
 
 from anabranch import AnabranchError
@@ -39,28 +39,6 @@ FAMILIES = {"binomial": ("died", sm.families.Binomial(), logistic),
 
 def close(expected):
     return pytest.approx(np.asarray(expected), rel=1e-6, abs=1e-9)
-
-
-class Reference:
-    """The propensity model of the pooled rows."""
-
-    def __init__(self, sites, estimand="ate", trim=0.0, terms=CONFOUNDERS):
-        self.rows, self.estimand, self.trim = pooled(sites), estimand, trim
-        self.x, self.treated = matrix(self.rows, terms), self.rows["treated"].to_numpy()
-        self.alpha = sm.Logit(self.treated, self.x).fit(disp=0, tol=1e-12).params
-        self.weights, self.target = self.weighting(self.alpha)
-
-    def weighting(self, alpha):
-        return weights_of(self.estimand, self.treated, logistic(self.x @ alpha), self.trim)
-
-    def influences(self, equations, solution):
-        """equations: takes the parameters, and the weights and the target times the multiplicities"""
-        def stacked(theta, counts):
-            alpha, rest = np.split(theta, [len(self.alpha)])
-            return np.append(counts * (self.treated - logistic(self.x @ alpha)) @ self.x,
-                             equations(rest, *(counts * each for each in self.weighting(alpha))))
-
-        return influences(stacked, np.append(self.alpha, solution), len(self.rows))[:, len(self.alpha):]
 
 
 def standardized(rows, family, terms, weights, target):

@@ -2,9 +2,11 @@
 """Unequal sites at which sicker patients are treated more often, and references for standard errors."""
 
 import numpy as np
+import pytest
 from analysis_sites import pd
 from scipy.special import expit
 
+sm = pytest.importorskip("statsmodels.api")
 SIZES = {"clinic": 14, "county": 90, "regional": 260, "university": 700}
 CATEGORIES = {"treated": [0, 1], "ward": ["medical", "surgical", "burns"]}
 CONFOUNDERS = ["age", "lab", "ward"]
@@ -92,3 +94,25 @@ def influences(equations, solution, rows):
     assert np.abs(equations(solution, ones)).max() < 1e-5
     return -np.linalg.solve(derivatives(lambda each: equations(each, ones), solution),
                             derivatives(lambda each: equations(solution, each), ones)).T
+
+
+class Reference:
+    """The propensity model of the pooled rows."""
+
+    def __init__(self, sites, estimand="ate", trim=0.0, terms=CONFOUNDERS):
+        self.rows, self.estimand, self.trim = pooled(sites), estimand, trim
+        self.x, self.treated = matrix(self.rows, terms), self.rows["treated"].to_numpy()
+        self.alpha = sm.Logit(self.treated, self.x).fit(disp=0, tol=1e-12).params
+        self.weights, self.target = self.weighting(self.alpha)
+
+    def weighting(self, alpha):
+        return weights_of(self.estimand, self.treated, logistic(self.x @ alpha), self.trim)
+
+    def influences(self, equations, solution):
+        """equations: takes the parameters, and the weights and the target times the multiplicities"""
+        def stacked(theta, counts):
+            alpha, rest = np.split(theta, [len(self.alpha)])
+            return np.append(counts * (self.treated - logistic(self.x @ alpha)) @ self.x,
+                             equations(rest, *(counts * each for each in self.weighting(alpha))))
+
+        return influences(stacked, np.append(self.alpha, solution), len(self.rows))[:, len(self.alpha):]

@@ -37,6 +37,9 @@ FUNCTIONS = {
     "log": "the natural logarithm of {0}", "sum": "the sum of {names}", "difference": "{0} minus {1}",
     "ratio": "{0} divided by {1}", "days": "the days from {0} to {1}",
     "cut": "the interval of {0} between the cut points {points}, named {labels}",
+    "known": "1 if {0} has a value, and 0 otherwise",
+    "earliest": "which of the dates {names} is the earliest, named {labels}",
+    "since": "the days from {last} to the earliest of the dates {others}",
     "spline": "a natural cubic spline of {0} with the knots {points}"}
 SCALING = {"subtract": "minus", "multiply": "times", "divide": "divided by"}
 BOUNDS = {"min": "at least", "above": "above", "max": "at most", "below": "below"}
@@ -120,8 +123,9 @@ def _derivation(derivation: Derivation) -> str:
         rules += [f"{_name(fields['other'])} for all other values"] if "other" in fields else []
         return f"{names[0]} recoded: {'; '.join(rules)}"
     points = ", ".join(map(number_text, fields.get("at") or fields.get("knots", ())))
-    return FUNCTIONS[derivation.function].format(*names, names=", ".join(names), points=points,
-                                                 labels=listed(derivation.labels or ()))
+    return FUNCTIONS["since" if "since" in fields else derivation.function].format(
+        *names, names=", ".join(names), others=", ".join(names[:-1]), last=names[-1], points=points,
+        labels=listed(derivation.labels or ()))
 
 
 def _criterion(criterion: Criterion) -> str:

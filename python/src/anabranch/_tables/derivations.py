@@ -21,8 +21,8 @@ from anabranch._tables.keys import Keys, as_float, as_name, as_names, number_in
 from anabranch._tables.tables import normalized
 from anabranch.errors import AnabranchError
 
-LOG, SCALE, SUM, DIFFERENCE, RATIO, CUT, RECODE, DAYS, SPLINE = FUNCTIONS = (
-    "log", "scale", "sum", "difference", "ratio", "cut", "recode", "days", "spline")
+LOG, SCALE, SUM, DIFFERENCE, RATIO, CUT, RECODE, DAYS, SPLINE, KNOWN, EARLIEST = FUNCTIONS = (
+    "log", "scale", "sum", "difference", "ratio", "cut", "recode", "days", "spline", "known", "earliest")
 NUMBER, DATE, PRESENCE = "number", "date", "presence"
 MAX_VALUES, MAX_KNOTS = 1_000, 10
 _VALUES = f"a list of 1 to {MAX_VALUES:,} different values"
@@ -53,7 +53,8 @@ class Derivation:
             raise AnabranchError(f"derive.{name} needs one of the functions {', '.join(FUNCTIONS)}, as in "
                                  "{log: creatinine}; see docs/cohorts.md")
         function, keys = functions[0], Keys(given, f"derive.{name}", f"derive.{name}.")
-        convert = as_names if function == SUM else _pair if function in (DIFFERENCE, RATIO, DAYS) else as_name
+        convert = (as_names if function in (SUM, EARLIEST) else _pair if function in (DIFFERENCE, RATIO, DAYS)
+                   else as_name)
         fields = {function: keys.take(function, convert), **_parameters(function, keys)}
         keys.require_all_used(f"derive.{name}")
         return Derivation(function, {key: value for key, value in fields.items() if value is not None})
@@ -62,8 +63,9 @@ class Derivation:
     def inputs(self) -> list[Source]:
         named = self.fields[self.function]
         form = (tuple(itertools.chain(*self.fields["to"].values())) if self.function == RECODE
-                else DATE if self.function == DAYS else NUMBER)
-        return [Source(name, form) for name in ([named] if isinstance(named, str) else named)]
+                else {DAYS: DATE, EARLIEST: DATE, KNOWN: PRESENCE}.get(self.function, NUMBER))
+        names = [named] if isinstance(named, str) else named
+        return [Source(name, form) for name in [*names, *filter(None, [self.fields.get("since")])]]
 
     @functools.cached_property
     def labels(self) -> list[str] | None:
@@ -71,7 +73,7 @@ class Derivation:
         if self.function == RECODE:
             return list(dict.fromkeys([*self.fields["to"], *filter(None, [self.fields.get("other")])]))
         if self.function != CUT:
-            return None
+            return self.fields.get("labels")
         at = list(map(number_text, self.fields["at"]))
         return list(self.fields.get("labels") or [
             f"<{at[0]}", *(f"{low} to <{high}" for low, high in itertools.pairwise(at)), f">={at[-1]}"])
@@ -82,6 +84,8 @@ class Derivation:
         A categorical result has the indices of `labels`. A spline has the values of its column.
         """
         given = [each.values for each in inputs]
+        if self.function in (KNOWN, EARLIEST):  # to which a missing value means something
+            return Computed.of(self._of_gaps(np.array(given, float)))
         with np.errstate(all="ignore"):
             values = np.asarray(self._compute(*given), float)
             values, errors = (Computed.of(values) if self.labels or self.function == SPLINE
@@ -89,6 +93,16 @@ class Derivation:
         is_missing = functools.reduce(operator.or_, map(np.isnan, given))
         is_defined = functools.reduce(operator.and_, map(np.isfinite, given), np.abs(values) <= MAX_MAGNITUDE)
         return Computed(np.where(is_missing, np.nan, np.where(is_defined, values, np.inf)), errors)
+
+    def _of_gaps(self, given: Array) -> Array:
+        if self.function == KNOWN:
+            return np.where(np.isinf(given[0]), np.inf, ~np.isnan(given[0]))
+        dates = given[:len(self.fields[EARLIEST])]
+        first = np.fmin.reduce(dates)
+        if not self.labels:
+            return np.asarray(first - given[-1])
+        # The last contact, which comes first in the list, often has the date of the event.
+        return np.where(np.isnan(first), np.nan, len(dates) - 1 - (dates == first)[::-1].argmax(axis=0))
 
     def _errors(self, sizes: Array, inputs: Sequence[Computed]) -> Any:
         """What the errors of the inputs, and the rounding of each operation, can change in the result."""
@@ -176,7 +190,12 @@ def _parameters(function: str, keys: Keys) -> Document:
             "divide": keys.take("subtract, multiply or divide", _factor)}
     if function == CUT:
         at = keys.take("at", _ascending(1, MAX_VALUES - 1))
-        return {"at": at, "labels": keys.take("labels", functools.partial(_labels, len(at) + 1), None)}
+        labels = functools.partial(_labels, len(at) + 1, "one more than the cut points")
+        return {"at": at, "labels": keys.take("labels", labels, None)}
+    if function == EARLIEST:
+        count = len(as_names(keys.given[EARLIEST]))
+        names = keys.take("labels", functools.partial(_labels, count, "one for each date"), None)
+        return {"labels": names} if names else {"since": keys.take("since", as_name)}
     if function == RECODE:
         return {"to": keys.take("to", _recoding), "other": keys.take("other", _label, None)}
     return {"knots": keys.take("knots", _ascending(3, MAX_KNOTS))} if function == SPLINE else {}
@@ -206,9 +225,9 @@ def _ascending(fewest: int, most: int) -> Callable[[Any], list[float]]:
     return convert
 
 
-def _labels(count: int, value: Any) -> list[str]:
+def _labels(count: int, reason: str, value: Any) -> list[str]:
     if len(labels := as_values(value)) != count:
-        raise ValueError(f"a list of {count} names, one more than the cut points")
+        raise ValueError(f"a list of {count} names, {reason}")
     return labels
 
 

@@ -11,6 +11,7 @@ from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses import coarse_grid
 from anabranch._questions.analyses.distributions import LEAST_P, chi2_tail, critical_value
+from anabranch._questions.disclosure.life_tables import TOLERANCE
 
 LARGE_SHARE = 0.2  # of the events, at one time
 LEAST_TIES = 10  # with fewer, chance outweighs the effect of a grid
@@ -43,6 +44,11 @@ def with_interval(survival: Array, variance: Array, events: Array) -> tuple[Arra
         low, high = (np.where(survival % 1 > 0, survival ** np.exp(sign * critical_value(0.05) * spread),
                               survival) for sign in (1, -1))
     return survival, low, high
+
+
+def is_close(margins: Array, errors: Array) -> Array:
+    """Where a weighted curve or an incidence has a value. errors: its standard errors"""
+    return np.asarray(margins <= np.maximum(TOLERANCE, 1.2 * errors))
 
 
 def median(curve: Sequence[Document], column: str = "survival") -> float | None:

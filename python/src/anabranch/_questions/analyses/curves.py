@@ -10,7 +10,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import older_curves
+from anabranch._questions.analyses import curve_summaries, older_curves
 from anabranch._questions.analyses.curve_statistics import (
     HALF,
     MOST_STEPS,
@@ -19,13 +19,13 @@ from anabranch._questions.analyses.curve_statistics import (
     depends_on_grid,
     estimate,
     facts_of,
+    is_close,
     log_rank,
     overview_of,
     with_at_risk,
     with_interval,
 )
 from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.disclosure.life_tables import TOLERANCE
 from anabranch._tables.preparation import SITE
 
 MOST_STRETCHES = 4  # that a text lists
@@ -35,7 +35,7 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
     if analysis.version < 6:
         return older_curves.report(analysis, fit, grouped_sites)
     grid, estimated = np.array(analysis["times"]), with_at_risk(fit["censored"], fit["events"])
-    table, overview, facts = [], [], []
+    table, overview, facts, until_horizon = [], [], [], []
     for index, (group, counts) in enumerate(zip(fit["groups"], fit["counts"], strict=True)):
         last = min(counts["shown"][-1][1], len(grid)) if counts["shown"] else 0
         values, margins = np.array(estimate(*estimated[:2, index, :last])), fit["margins"][index]
@@ -49,6 +49,13 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
                     for each in (fit["weighted"][index] or {}).get("times", ())}
             curve = [row | {"interpolated": row["survival"] is not None and row["time"] not in ends}
                      for row in curve]
+        if analysis.causes:
+            curve = curve_summaries.with_incidences(analysis, fit, index, curve, np.array(margins))
+        if horizon := analysis.options.get("restricted_mean"):
+            place = max(int(np.searchsorted(grid, horizon, "right")) - 1, 0)
+            has_ended = fit["is_exact"] and values.size and not values[0, -1]
+            is_known = has_ended or _flags(counts["shown"], len(grid))[place]
+            until_horizon.append(np.array(margins) if is_known else None)
         table += [{"group": group, **row} for row in curve]
         has_all = counts["censored"] or not counts["rows"]
         events = sum(count for _, count in counts["events"]) if has_all else None
@@ -62,13 +69,28 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
         facts.insert(0, ["counts", "by interval, within which the curve is interpolated"])
     if fit["rounded"]:
         facts.append(["times", f"rounded up to the grid, so up to {np.diff(grid, prepend=0).max():g} later"])
-    test, notes = _across_sites(fit, estimated) if analysis["group"] == SITE else _within_sites(fit)
+    test, notes = (_across_sites(fit, estimated) if analysis["group"] == SITE and not analysis.causes
+                   else _within_sites(fit))
     strata = [["strata of the test", "the sites"]] if test and analysis["group"] != SITE else []
     if "weighted" in fit:
         strata += [["form of the test", "the robust score test of a weighted Cox model"]] * bool(test)
         facts.append(["at_risk, events, censored", "numbers of rows, without weights"])
-    return {"table": table, "overview": overview, "logrank": test, "facts": facts_of(test) + strata + facts,
-            "notes": notes, "title": f"Kaplan-Meier estimate of {analysis.modeled} by {analysis['time']}"}
+    found: Document = {
+        "table": table, "overview": overview, "logrank": test, "facts": facts_of(test) + strata + facts,
+        "notes": notes, "title": f"Kaplan-Meier estimate of {analysis.modeled} by {analysis['time']}"}
+    if analysis.causes:
+        found["title"] = f"Cumulative incidence of {analysis['event']} by {analysis['time']}"
+        found["facts"].append(["survival, events and medians", "of all causes together"])
+        found["incidence"] = list(curve_summaries.last_incidences(analysis, fit, table))
+    if until_horizon:
+        found["restricted_means"] = curve_summaries.restricted_means(analysis, fit, until_horizon)
+        found["notes"] += [f"there is no restricted mean of {group!r}, whose curve has no value at that "
+                           "time: choose an earlier one"
+                           for group, own in zip(fit["groups"], until_horizon, strict=True)
+                           if own is None]
+    if analysis.causes or until_horizon or "weighted" in fit:
+        found["at_risk"] = curve_summaries.at_risk(analysis["times"], fit)
+    return found
 
 
 def _weighted(own: Document | None, unweighted: Array, margins: Sequence[float],
@@ -89,7 +111,7 @@ def _weighted(own: Document | None, unweighted: Array, margins: Sequence[float],
     margin = np.linalg.norm([
         margins[:last] * step * own["weight"][:last] / unweighted_step, step * event_doubt,
         curve[0] * np.cumsum(hazards[:last] / at_risk[:last] * np.append(0, censored_doubt[:-1]))], axis=0)
-    has_value = _flags(shown, last) & (margin <= np.maximum(TOLERANCE, 1.2 * curve[0] * np.sqrt(variance)))
+    has_value = _flags(shown, last) & is_close(margin, curve[0] * np.sqrt(variance))
     edges = np.flatnonzero(np.diff(has_value, prepend=False, append=False))
     return curve, margin, edges.reshape(-1, 2).tolist()
 

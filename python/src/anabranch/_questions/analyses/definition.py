@@ -29,7 +29,7 @@ FAMILIES = "binomial", "poisson", "gaussian", "gamma"
 BINARY, MULTICLASS, REGRESSION = OBJECTIVES = "binary:logistic", "multi:softprob", "reg:squarederror"
 ATE, ATT, OVERLAP = ESTIMANDS = "ate", "att", "overlap"
 DEFAULT_DEPTH, DEFAULT_BINS = 4, 64
-MAX_TIMES, MAX_CLASSES, MAX_FACTORS = 20_000, 100, 30
+MAX_TIMES, MAX_CLASSES, MAX_FACTORS, MAX_CAUSES = 20_000, 100, 30, 10
 ALIASES = {"features": "terms", "n_estimators": "num_boost_round", "learning_rate": "eta",
            "reg_lambda": "lambda", "reg_alpha": "alpha", "min_split_loss": "gamma"}
 NO_FORMULA = "Terms are a list of columns and of products such as age:sex, not a formula"
@@ -213,7 +213,12 @@ class Analysis:
         """The outcome or event. A binary one with categories is named with the one that counts as 1."""
         name = str(self.options.get("outcome") or self["event"])
         is_binary = name in self.categories and self.options.get("objective") != MULTICLASS
-        return f"{name} = {self.categories[name][1]}" if is_binary else name
+        return f"{name} = {self.options.get('cause', self.categories[name][1])}" if is_binary else name
+
+    @property
+    def causes(self) -> list[str]:
+        """The competing events, if there are several. The first category of the event is the censored one."""
+        return causes if len(causes := self.categories.get(self.options.get("event", ""), [])[1:]) > 1 else []
 
     @property
     def columns(self) -> list[str]:
@@ -316,7 +321,17 @@ class Analysis:
             raise AnabranchError(f"{SITE} needs baseline: stratified")
 
     def _require_labels(self) -> None:
-        label = self.options.get("outcome") or self.options.get("event")
+        label, cause = self.options.get("outcome") or self.options.get("event"), self.options.get("cause")
+        if len(self.causes) > MAX_CAUSES:
+            raise AnabranchError(f"{label!r} can have at most {MAX_CAUSES} causes: merge some with recode")
+        if self.kind == COX and (cause or self.causes) and cause not in self.causes:
+            raise AnabranchError(
+                f"{label!r} has competing events, so cox needs a cause: one of {', '.join(self.causes)}"
+                if self.causes
+                else f"cause needs an event with several causes: list those of {label!r} under "
+                "categories, after the value of censored rows")
+        if self.causes:
+            return
         wanted = {"binomial": 2, BINARY: 2, MULTICLASS: self.options.get("num_class")}.get(
             self.options.get("family") or self.options.get("objective") or BINARY)
         if label in self.categories and len(self.categories[label]) != wanted:
@@ -419,7 +434,8 @@ def _glm(keys: Keys) -> Document:
 def _cox(keys: Keys) -> Document:
     options = {"time": keys.take("time", as_name), "event": keys.take("event", as_name),
                "terms": keys.take("terms", as_names),
-               "baseline": keys.take("baseline", one_of(("stratified", "shared")), "stratified")}
+               "baseline": keys.take("baseline", one_of(("stratified", "shared")), "stratified"),
+               **_stated(cause=keys.take("cause", normalized, None))}
     if options["baseline"] == "shared":
         options |= {"times": keys.take("times", _times),
                     "min_events": keys.take("min_events", number_in(1, 1e6, True), DEFAULT_MIN_CELL)}
@@ -436,8 +452,10 @@ def _cox(keys: Keys) -> Document:
 
 
 def _kaplan_meier(keys: Keys) -> Document:
-    return {"time": keys.take("time", as_name), "event": keys.take("event", as_name),
-            "group": keys.take("group", as_name, None), "times": keys.take("times", _times), **_weights(keys)}
+    options = {"time": keys.take("time", as_name), "event": keys.take("event", as_name),
+               "group": keys.take("group", as_name, None), "times": keys.take("times", _times)}
+    horizons = number_in(min(filter(None, options["times"]), default=1), options["times"][-1])
+    return options | _weights(keys) | _stated(restricted_mean=keys.take("restricted_mean", horizons, None))
 
 
 def _boosting(keys: Keys) -> Document:

@@ -24,6 +24,7 @@ from anabranch._questions.analyses import rubin
 from anabranch._questions.analyses.definition import COX, Analysis
 from anabranch._questions.analyses.design import Regressor, regressors, require_moderate
 from anabranch._questions.analyses.imputation_model import ImputationModel
+from anabranch._questions.analyses.kaplan_meier import follow_up
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.disclosure import summaries
 from anabranch._questions.disclosure.isolation import column_of
@@ -100,6 +101,8 @@ class _Predictors:
                            for each in regressors(model) if SITE not in _columns(each)}.values())
         self.responses = [Regressor(name, ((name, None),)) for name in filter(None, [
             *analysis.responses, analysis.options.get("offset"), analysis.weight_column])]
+        self.responses += [Regressor(f"{analysis['event']}[{cause}]", ((analysis["event"], index),))
+                           for index, cause in enumerate(analysis.causes[1:], 2)]
         self.all = list({each.name: each for each in itertools.chain(
             self.terms, *map(self.of, analysis.imputable))}.values())
 
@@ -250,4 +253,4 @@ def _transformed(analysis: Analysis, rows: Rows) -> dict[str, Array]:
     at_risk = np.cumsum(np.bincount(places)[::-1])[::-1]
     if entry := analysis.options.get("entry"):
         at_risk = at_risk - (len(rows) - np.searchsorted(np.sort(rows[entry]), times))
-    return {analysis["time"]: np.cumsum(np.bincount(places, rows[analysis["event"]]) / at_risk)[places]}
+    return {analysis["time"]: np.cumsum(np.bincount(places, follow_up(analysis, rows)[1]) / at_risk)[places]}

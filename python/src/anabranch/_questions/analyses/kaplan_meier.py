@@ -4,15 +4,18 @@
 from __future__ import annotations
 
 import functools
+from collections.abc import Iterator
 from typing import Any
 
 import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import coarse_grid, weighted_curves
+from anabranch._questions.analyses import coarse_grid, competing_risks, weighted_curves
 from anabranch._questions.analyses.curve_statistics import log_rank_terms
+from anabranch._questions.analyses.curve_summaries import hazards_of
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.hazards import FollowUp, widths_of
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.analyses.table_one import groups_of
 from anabranch._questions.disclosure.life_tables import life_table, resolution
@@ -30,13 +33,17 @@ CELL_BYTES = 2500  # mostly for the pooled tests
 def memory(analysis: Analysis) -> Memory:
     if (cells := len(analysis["times"]) * len(groups_of(analysis))) > MAX_CELLS:
         raise AnabranchError(f"the times multiplied by the groups exceed {MAX_CELLS:,}: choose fewer")
-    return Memory(8 * (2 * len(analysis.columns) + 6), CELL_BYTES * cells)
+    copies = len(groups_of(analysis)) * (len(analysis.causes) + 8 * ("weights" in analysis.options))
+    return Memory(8 * (2 * len(analysis.columns) + 6 + copies), CELL_BYTES * cells)
 
 
 def follow_up(analysis: Analysis, rows: Rows) -> tuple[Array, Array]:
-    """Returns each row's time and whether it ends with the event."""
+    """Returns each row's time, and whether it ends with the event: that of `cause`, or else any."""
     rows.require(analysis["time"], rows[analysis["time"]] >= 0, "0 or more")
-    return rows[analysis["time"]], rows.indicator(analysis["event"])
+    if not analysis.causes:
+        return rows[analysis["time"]], rows.indicator(analysis["event"])
+    codes, cause = rows[analysis["event"]], analysis.options.get("cause")
+    return rows[analysis["time"]], 1.0 * (codes == 1 + analysis.causes.index(cause) if cause else codes > 0)
 
 
 def on_grid(times: Array, events: Array, grid: Array) -> tuple[Array, Array]:
@@ -56,7 +63,7 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     cells = np.bincount((group * 2 + events.astype(np.intp)) * (len(grid) + 1) + slots,
                         minlength=len(names) * 2 * (len(grid) + 1)).reshape(len(names), 2, -1)
     is_rounded = np.array([(times < grid[np.minimum(slots, len(grid) - 1)]).any()])
-    has_test = bool(names[1:]) and analysis["group"] != SITE
+    has_test = bool(names[1:]) and analysis["group"] != SITE and not analysis.causes
     *terms, compared = _log_rank(times, (events > 0) & has_test, group, len(names))
     steps: list[Program[Any]] = [limits.terms.test.any_site(is_rounded), limits.passes(compared),
                                  *(life_table(each, limits) for each in cells)]
@@ -69,16 +76,30 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     if rounded:
         yield from coarse_grid.require_fine(
             grid, fit, functools.partial(_leaving_early, grid, times, observed > 0, group, limits))
-    outweighed = []
+    outweighed, causes = [], (rows[analysis["event"]] * events).astype(np.intp)
+
+    def members(index: int) -> FollowUp:
+        return FollowUp(slots, causes, (group == index) * (rows.weighting.values if rows.weighting else 1.0))
+
     if rows.weighting:
-        fit["weighted"] = yield from together(
-            weighted_curves.curve(table, slots, events, group == index, rows.weighting)
-            for index, table in enumerate(tables))
+        fit["weighted"] = yield from together(weighted_curves.curve(table, members(index), rows.weighting)
+                                              for index, table in enumerate(tables))
         if outweighed := [name for name, own, found in zip(names, counted, fit["weighted"], strict=True)
                           if own["shown"] and not found]:
             fit["notes"].append(f"there is no curve of {listed(outweighed)}{', and no test' * has_test}, "
                                 "because one row outweighs the other events or censored rows: "
                                 f"{rows.weighting.guard.remedy}")
+        if horizon := analysis.options.get("restricted_mean"):
+            widths = widths_of(grid, horizon, fit["rounded"])
+            fit["mean_covariance"] = yield from weighted_curves.mean_covariance([
+                hazards_of(fit, index).restricted_mean_influence(members(index), widths) * bool(own)
+                for index, own in enumerate(fit["weighted"])], rows.weighting)
+    if analysis.causes:
+        fit["causes"] = yield from competing_risks.program([
+            competing_risks.Group(members(index), hazards_of(fit, index), _event_ends(fit, index),
+                                  counted[index]["rows"])
+            for index in range(len(names))], len(analysis.causes), limits, rows.weighting)
+        fit["notes"] += _notes_on_causes(analysis, fit, limits)
     # A group's observed less expected events and their variance would roughly show its few events.
     if failing := [name for name, each in zip(names, tables, strict=True)
                    if each.counts["rows"] and not each.spread.any()]:
@@ -98,6 +119,23 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
         fit["notes"].append(f"there is no curve of {listed(vague)}, because counts that do not show "
                             f"{limits.rule} are too coarse for so few rows: merge groups")
     return fit
+
+
+def _event_ends(fit: Document, group: int) -> list[int]:
+    """Those of the intervals in which the group's events are counted, or weighed."""
+    if "weighted" in fit:
+        return [time + 1 for time in (fit["weighted"][group] or {}).get("times", ())]
+    return [end for end, _ in fit["counts"][group]["events"] if fit["counts"][group]["shown"]]
+
+
+def _notes_on_causes(analysis: Analysis, fit: Document, limits: Limits) -> Iterator[str]:
+    for part in fit["causes"]["parts"]:
+        if part[1:]:
+            yield (f"the causes {listed([analysis.causes[each] for each in part])} are merged, because one "
+                   f"of them would show {limits.rule}")
+    if absent := [name for index, name in enumerate(fit["groups"])
+                  if _event_ends(fit, index) and not fit["causes"]["groups"][index]]:
+        yield f"there is no incidence in {listed(absent)}, because a cause would show a few rows"
 
 
 def folded(cells: Array) -> Array:

@@ -6,10 +6,12 @@ from __future__ import annotations
 import html
 import itertools
 from collections.abc import Callable, Iterable, Sequence
+from typing import Any
 
 from anabranch._base.documents import Document
 from anabranch._base.printable import printable
-from anabranch._questions.analyses import forest_plot
+from anabranch._questions.analyses import curve_summaries, forest_plot
+from anabranch._questions.analyses.curve_summaries import LIMITS
 from anabranch._questions.analyses.definition import COX, GLM, KAPLAN_MEIER
 from anabranch._questions.analyses.forest_plot import CHARACTER, LONGEST_NAME, ROW
 from anabranch._questions.analyses.weighting_report import BALANCED, SMDS
@@ -76,6 +78,14 @@ class Figure:
                    f'fill="{color}"')
         return color
 
+    def numbers(self, label: str, cells: Iterable[tuple[float, str]]) -> None:
+        """Adds a line to the legend, with a text below some places of the horizontal axis."""
+        self._legend += 1
+        y = self._bottom + 36 + ROW * self._legend
+        self._text(4, y, label)
+        for place, content in cells:
+            self._text(self.at((place, 0))[0], y, content, 'text-anchor="middle"')
+
     def svg(self) -> str:
         width, height = self._width, self._bottom + 56 + ROW * self._legend
         return (f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
@@ -86,23 +96,35 @@ class Figure:
 
 def _curves(document: Document) -> str:
     analysis, table = document["analysis"], document["table"]
-    figure = Figure(document["title"], (analysis["time"], max((row["time"] for row in table), default=1)),
-                     ("probability of survival", 1))
-    for group, own in itertools.groupby(table, lambda row: row["group"]):
-        color = figure.series(f"{analysis['group']} = {group}" if analysis["group"] else group)
-        _steps(figure, [{"time": 0, "survival": 1, "low": 1, "high": 1}, *own], "survival", color)
+    causes = list(dict.fromkeys(row["cause"] for row in document.get("incidence", ())))
+    last = max((row["time"] for row in table), default=0) or 1
+    figure = Figure(document["title"], (analysis["time"], last),
+                    ("cumulative incidence" if causes else "probability of survival", 1))
+    at_risk = curve_summaries.at_risk(analysis["times"], document["fit"], forest_plot.ticks(0, last, False)
+                                      ) if "counts" in document["fit"] else []
+    for group, grouped in itertools.groupby(table, lambda row: row["group"]):
+        name, rows = f"{analysis['group']} = {group}" if analysis["group"] else group, list(grouped)
+        for cause in causes:
+            _steps(figure, [(0, 0, 0, 0), *((row["time"], *(row[f"{key} of {cause}"] for key in LIMITS))
+                                            for row in rows)], figure.series(f"{cause}, {name}"))
+        if not causes:
+            _steps(figure, [(0, 1, 1, 1), *((row["time"], row["survival"], row["low"], row["high"])
+                                            for row in rows)], figure.series(name))
+        figure.numbers("at risk" * bool(at_risk), (
+            (row["time"], "\N{ALMOST EQUAL TO}" * (row["fewest"] < row["most"]) + str(row["estimate"]))
+            for row in at_risk if row["group"] == group and row["estimate"] is not None))
     return figure.svg()
 
 
-def _steps(figure: Figure, rows: Sequence[Document], key: str, color: str) -> None:
-    """A row's value holds until the next row, also if that one has no value."""
+def _steps(figure: Figure, rows: Sequence[tuple[Any, ...]], color: str) -> None:
+    """rows: a time, a value and its limits. These hold until the next row, also if that one has no value"""
     steps = zip(rows, [*rows[1:], rows[-1]], strict=True)
-    for has_value, stretch in itertools.groupby(steps, lambda pair: pair[0][key] is not None):
-        corners = [(each["time"], row) for row, later in stretch for each in (row, later)]
+    for has_value, stretch in itertools.groupby(steps, lambda pair: pair[0][1] is not None):
+        corners = [(each[0], row) for row, later in stretch for each in (row, later)]
         if has_value:
-            figure.area([*((time, row["low"]) for time, row in corners),
-                         *((time, row["high"]) for time, row in reversed(corners))], color)
-            figure.line(((time, row[key]) for time, row in corners), color)
+            figure.area([*((time, row[2]) for time, row in corners),
+                         *((time, row[3]) for time, row in reversed(corners))], color)
+            figure.line(((time, row[1]) for time, row in corners), color)
 
 
 def _balance(document: Document) -> str:
@@ -110,7 +132,7 @@ def _balance(document: Document) -> str:
                   key=lambda row: -abs(row["SMD"]))
     most = 1.05 * max([BALANCED, *(abs(row[key]) for row in rows for key in SMDS)])
     figure = Figure("Balance before and after weighting", ("absolute standardized mean difference", most),
-                     labels=[row["variable"][:LONGEST_NAME] for row in rows])
+                    labels=[row["variable"][:LONGEST_NAME] for row in rows])
     figure.line([(BALANCED, 0), (BALANCED, len(rows) + 1)], "#bbb", 1)
     for key, name in zip(SMDS, ("without weights", "with weights"), strict=True):
         color = figure.series(name)
@@ -124,7 +146,7 @@ def _overlap(document: Document) -> str:
     bins = [row | {"density": row["rows"] / sizes[row["group"]] / (row["to"] - row["from"])}
             for row in document["overlap"]]
     figure = Figure("Overlap of the propensity scores", ("propensity score", 1),
-                     ("density", 1.05 * max(row["density"] for row in bins)))
+                    ("density", 1.05 * max(row["density"] for row in bins)))
     for group, own in itertools.groupby(bins, lambda row: row["group"]):
         outline = [(0, 0), *((row[end], row["density"]) for row in own for end in ("from", "to")), (1, 0)]
         figure.area(outline, color := figure.series(group))

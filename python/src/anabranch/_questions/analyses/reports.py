@@ -47,7 +47,9 @@ from anabranch.errors import AnabranchError
 RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}
 SCALES = {"binomial": "log-odds", "poisson": "log", "gamma": "log"}  # of the linear predictor
 # The further tables that a result can have, by their keys.
-SECTIONS = {"marginal_effects": "Marginal effects", "site_effects": "Effects by site",
+SECTIONS = {"incidence": "Cumulative incidence at the last time", "restricted_means": "Restricted means",
+            "at_risk": "Numbers at risk", "marginal_effects": "Marginal effects",
+            "site_effects": "Effects by site",
             "heterogeneity": "Tests of heterogeneity between the sites",
             "proportional_hazards": "Tests of proportional hazards",
             "effective_sizes": "Effective sample sizes",

@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import warnings
+from collections.abc import Sequence
 from typing import Any
 
 import numpy as np
@@ -16,7 +17,7 @@ from anabranch._base.optional import optional
 from anabranch._base.printable import printable
 from anabranch._base.tabulation import aligned, lines_of, write_csv
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import forest_plot, model_tests, plots
+from anabranch._questions.analyses import curve_summaries, forest_plot, model_tests, plots
 from anabranch._questions.analyses.bins import feature_names
 from anabranch._questions.analyses.curve_statistics import median
 from anabranch._questions.analyses.definition import (
@@ -37,7 +38,7 @@ from anabranch._questions.analyses.reports import (
     with_current_notes,
 )
 from anabranch._tables.scored_table import Predictions
-from anabranch.errors import AnabranchWarning
+from anabranch.errors import AnabranchError, AnabranchWarning
 
 _BRACKETS = str.maketrans("[]<", "()_")  # which XGBoost does not allow in names
 
@@ -297,6 +298,29 @@ class SurvivalResult(AnalysisResult):
         """The curves, as a pandas DataFrame with a row for each group and time at which something changes."""
         table = super().table
         return table.astype({name: float for name in table if table[name].isna().all()})
+
+    @property
+    def incidence(self) -> Any:
+        """With competing events, a pandas DataFrame with the last incidence of each group and cause."""
+        return self._section("incidence")
+
+    @property
+    def restricted_means(self) -> Any:
+        """With `restricted_mean`, a pandas DataFrame with that of each group, and their differences."""
+        return self._section("restricted_means")
+
+    def at_risk(self, times: Sequence[float] | None = None) -> Any:
+        """Returns a pandas DataFrame with the rows of each group that are at risk at some times.
+
+        It has an "estimate", and the "fewest" and the "most" that the counts allow. These can be equal.
+
+        Args:
+            times: By default, a few round ones.
+        """
+        if "counts" not in self._fit:
+            raise AnabranchError("this result is from an earlier release: see at_risk in its table")
+        return optional("pandas", "tables").DataFrame(
+            curve_summaries.at_risk(self.analysis["times"], self._fit, times))
 
 
 class BoostingResult(AnalysisResult):

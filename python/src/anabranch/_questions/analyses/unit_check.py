@@ -64,6 +64,7 @@ def _comparison(analysis: Analysis, rows: Rows, limits: Limits) -> units.Compari
     events = {}
     if duration := analysis.options.get("time") or _logarithm(analysis):
         counted = rows[analysis.options.get("event") or analysis["outcome"]]
+        counted = counted > 0 if analysis.causes else counted
         events = dict.fromkeys(analysis.preparation.sources([duration]), (float(counted.sum()), len(rows)))
     return units.Comparison(columns, limits.pooled, limits.own, events)
 

@@ -7,13 +7,16 @@ intervals, and each estimated row gets the mean weight of its union.
 
 from __future__ import annotations
 
+import functools
 import itertools
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._questions.analyses.hazards import FollowUp, Hazards
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
 from anabranch._questions.analyses.weighting import Weighting
 from anabranch._questions.disclosure.life_tables import LifeTable
@@ -25,16 +28,16 @@ LANDMARKS = 4
 TIMES_AT_ONCE = 32
 
 
-class _Unions(NamedTuple):
-    """ends: of the unions of intervals. By time: the mean weight of a row, and the mean of its square"""
+class Unions(NamedTuple):
+    """ends, rows: of the unions of intervals. The others are by time: the mean weight, and the mean square"""
 
     ends: list[int]
+    rows: Array
     means: Array
     squares: Array
 
 
-def curve(table: LifeTable, slots: Array, events: Array, is_member: Array, weighting: Weighting
-          ) -> Program[Document | None]:
+def curve(table: LifeTable, rows: FollowUp, weighting: Weighting) -> Program[Document | None]:
     """Returns the weighted counts by time, and the variance of the log survival at some times.
 
     There is no curve if one row outweighs the group's other events, or its other censored rows.
@@ -42,11 +45,11 @@ def curve(table: LifeTable, slots: Array, events: Array, is_member: Array, weigh
     counts, size = table.counts, table.spread.shape[1]
     if not counts["shown"]:
         return None
-    weights = weighting.values * is_member
+    slots, events, weights, is_member = rows.slots, rows.causes > 0, rows.weights, rows.weights > 0
     ends = [[end for end, _ in counts[status]] for status in ("censored", "events")]
     is_counted = [is_member & (events == status) for status in (0, 1)]
     if not ends[0]:  # the censored rows are counted together with the last events
-        ends, slots_counted = [[*ends[1], size + 1]], np.where(events > 0, slots, size)
+        ends, slots_counted = [[*ends[1], size + 1]], np.where(events, slots, size)
         is_counted = [is_member]
     else:
         slots_counted = slots
@@ -57,62 +60,70 @@ def curve(table: LifeTable, slots: Array, events: Array, is_member: Array, weigh
     if not all(kept):
         return None
     found = yield from together(
-        _unions([all_ends[each - 1] for each in own], slots_counted[flags], weights[flags], size)
+        unions([all_ends[each - 1] for each in own], slots_counted[flags], weights[flags], size)
         for all_ends, own, flags in zip(ends, kept, is_counted, strict=True))
     of_events, of_censored = found[-1], found[0]
     last = size
     if len(found) == 1:
         last = max([0, *of_events.ends[:-1]])
-        of_censored = _Unions([size], *(np.full(size, each[-1]) for each in of_events[1:]))
+        of_censored = Unions([size], of_events.rows[-1:],
+                             *(np.full(size, each[-1]) for each in of_events[2:]))
     censored, ended = table.spread * [of_censored.means, of_events.means]
     at_risk = np.cumsum((censored + ended)[::-1])[::-1]
     times = [end - 1 for end in of_events.ends if end <= last]
-    variances = yield from _variances(at_risk, ended, times, slots, events, weights, weighting)
-    return {"at_risk": at_risk.tolist(), "events": ended.tolist(), "times": times, "variances": variances,
+    hazards = Hazards(at_risk, ended)
+    spread = yield from variances(functools.partial(hazards.log_survival_influence, rows), times,
+                                  np.cumsum(hazards.hazards), weighting)
+    return {"at_risk": at_risk.tolist(), "events": ended.tolist(), "times": times, "variances": spread,
             "last": last, "weight": of_events.means.tolist(),
-            "doubts": [_doubt(*each).tolist() for each in zip(table.spread, (of_censored, of_events),
+            "doubts": [doubt(*each).tolist() for each in zip(table.spread, (of_censored, of_events),
                                                               strict=True)]}
 
 
-def _unions(ends: list[int], slots: Array, weights: Array, size: int) -> Program[_Unions]:
+def unions(ends: list[int], slots: Array, weights: Array, size: int) -> Program[Unions]:
     places = np.searchsorted(ends, slots, "right")
     (rows, totals, squares), = yield from add_reals("weights by interval", [[
         np.bincount(places, weights**power, len(ends)) for power in range(3)]], bits=WIDE_BITS)
     by_time = np.minimum(np.searchsorted(ends, np.arange(size), "right"), len(ends) - 1)
-    return _Unions(ends, *((each / np.maximum(rows, 1))[by_time] for each in (totals, squares)))
+    return Unions(ends, rows, *((each / np.maximum(rows, 1))[by_time] for each in (totals, squares)))
 
 
-def _doubt(rows: Array, unions: _Unions) -> Array:
+def doubt(rows: Array, weighed: Unions) -> Array:
     """The variance of the weight up to each time, given that of the unions. rows: by time"""
     found = np.zeros(len(rows))
-    for start, end in itertools.pairwise([0, *unions.ends]):
+    for start, end in itertools.pairwise([0, *weighed.ends]):
         if len(before := np.cumsum(rows[start:end])) and before[-1] > 1:
             found[start:end] = before * (before[-1] - before) / (before[-1] - 1)
-    return np.asarray(found * np.maximum(unions.squares - unions.means * unions.means, 0))
+    return np.asarray(found * np.maximum(weighed.squares - weighed.means * weighed.means, 0))
 
 
-def _variances(at_risk: Array, ended: Array, times: list[int], slots: Array, events: Array, weights: Array,
-               weighting: Weighting) -> Program[list[float]]:
-    """The infinitesimal jackknife, as in R's survfit. times: in ascending order"""
-    left = at_risk - ended
-    jumps = np.divide(1, left, out=np.zeros(len(left)), where=left > 1e-9 * at_risk)
-    hazard = np.cumsum(ended / np.where(at_risk > 0, at_risk, 1))
-    expected = np.cumsum(np.diff(hazard, prepend=0) * jumps)
+def variances(influence: Callable[[int], Array], times: Sequence[int], scale: Array, weighting: Weighting
+              ) -> Program[list[float]]:
+    """The infinitesimal jackknife of a curve, as in R's survfit.
 
-    def influence(time: int) -> Array:
-        return np.asarray(weights * (events * (slots <= time) * jumps[slots]
-                                     - expected[np.minimum(slots, time)]))
-
+    influence: of the rows on the curve at one of the ascending `times`
+    scale: by time, what the correction for estimated weights is linear in between the landmarks
+    """
     found, is_exact = [], weighting.guard.limits.is_off
     for batch in itertools.batched(times, TIMES_AT_ONCE if is_exact else len(times) or 1, strict=False):
         marks = list(batch if is_exact else dict.fromkeys(
             batch[(len(batch) * each - 1) // LANDMARKS] for each in range(1, LANDMARKS + 1)))
         carried = yield from weighting.correction(np.transpose(list(map(influence, marks))))
-        for time in batch:  # between the landmarks, the correction follows the cumulative hazard
-            shares = [np.interp(hazard[time], [0, *hazard[marks]], np.append(0, each))
+        for time in batch:
+            shares = [np.interp(scale[time], [0, *scale[marks]], np.append(0, each))
                       for each in np.eye(len(marks))]
             found.append(np.square(influence(time) + carried @ shares).sum())
-    total, = yield from add_reals("squared influences on the curve", [found], bits=WIDE_BITS)
+    # With equal weights, all digits would show the times of an interval's few events.
+    total, = yield from add_reals("squared influences on the curve",
+                                  [found if is_exact else [float(f"{each:.3g}") for each in found]],
+                                  bits=WIDE_BITS)
+    return list(total.tolist())
+
+
+def mean_covariance(influences: Sequence[Array], weighting: Weighting) -> Program[list[list[float]]]:
+    """influences: of the rows on each group's restricted mean"""
+    own = np.transpose(influences) + (yield from weighting.correction(np.transpose(influences)))
+    total, = yield from add_reals("products of the influences", [own.T @ own], bits=WIDE_BITS)
     return list(total.tolist())
 
 

@@ -11,7 +11,7 @@ import numpy as np
 
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
-from anabranch._questions.disclosure import leverage
+from anabranch._questions.disclosure import halving, leverage
 from anabranch._questions.disclosure.limits import MOST_ROWS, Limits, listed
 from anabranch._questions.disclosure.pooled_test import Range
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
@@ -19,7 +19,6 @@ from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 HALF = 0.5
 UNITS = 1 << 18  # into which the tests divide the weight 1
 EXPONENTS = range(-100, 101)  # of 2. A table's numbers lie within them
-MOST_HALVINGS = 7  # of a curve's times
 
 
 def unit_of(weights: Array, limits: Limits) -> Program[float]:
@@ -90,28 +89,14 @@ class HeavyRows:
     def intervals(self, weights: Array, places: Array, count: int) -> Program[list[int]]:
         """Merges `count` ordered cells into intervals whose squared weights pass. Returns the end of each.
 
-        It divides from the top down, so that a failure does not show in which cell a heavy row is.
         places: the cell of each row
         """
         order = np.argsort(places, kind="stable")
         squares, starts = np.square(weights[order]), np.searchsorted(places[order], np.arange(count + 1))
         if self.limits.pooled == 1:
             return list(range(1, count + 1))
-        if (yield from self.outweighed([squares]))[0]:
-            return []
-        ends, wide = [count], [(0, count)]
-        for _ in range(MOST_HALVINGS):
-            cuts = [(low, cut, high) for low, high in wide for cut in dict.fromkeys(
-                low + (high - low) * quarter // 4 for quarter in (2, 1, 3)) if cut > low]
-            failing = yield from self.outweighed(squares[starts[start]:starts[end]] for low, cut, high in cuts
-                                                 for start, end in ((low, cut), (cut, high)))
-            chosen: dict[tuple[int, int], int] = {}
-            for (low, cut, high), fails in zip(cuts, failing.reshape(-1, 2).any(axis=1), strict=True):
-                if not fails:
-                    chosen.setdefault((low, high), cut)
-            ends += chosen.values()
-            wide = [each for (low, high), cut in chosen.items() for each in ((low, cut), (cut, high))]
-        return sorted(ends)
+        return (yield from halving.intervals(count, lambda ranges: self.outweighed(
+            squares[starts[start]:starts[end]] for start, end in ranges)))
 
     def _refuse(self, names: Sequence[str], failing: Array, who: str, more: str = "") -> None:
         if found := list(dict.fromkeys(name for name, fails in zip(names, failing, strict=True) if fails)):

@@ -45,7 +45,7 @@ class _Expected(NamedTuple):
     is_peak: Array
 
 
-class _Placed(NamedTuple):
+class Placed(NamedTuple):
     """The rows of one status. knots: the times before which their number is counted or compared
 
     doubt: at each time, about how many rows may be on the wrong side of it
@@ -74,10 +74,10 @@ def life_table(cells: Array, limits: Limits) -> Program[LifeTable]:
     # Beside a few censored rows, even an estimate of the last events would give their number away.
     end = cells.shape[1] if shows_censored or len(ranges[0]) else max(counted[1], default=0)
     ranges[1] = ranges[1][ranges[1][:, 1] <= end]
-    placed = yield from together(_placed(*each, rows, limits)
-                                 for each in zip(cells, ranges, counted, totals, strict=True))
-    spread = _while_at_risk(placed, rows, limits.pooled)
-    margins, is_close = _margins(spread, placed[0].doubt, placed[1].doubt, limits.pooled)
+    found = yield from together(placed(*each, rows, limits)
+                                for each in zip(cells, ranges, counted, totals, strict=True))
+    spread = _while_at_risk(found, rows, limits.pooled)
+    margins, is_close = _margins(spread, found[0].doubt, found[1].doubt, limits.pooled)
     return _table(rows, spread, counted, totals, is_close[:end], margins)
 
 
@@ -134,8 +134,8 @@ def _intervals(cells: Array, ranges: Sequence[Array], shows_censored: bool, limi
     return [[], steps[:max(len(steps) - 1 - int(is_tight.sum()), 0)]]
 
 
-def _placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: int, limits: Limits
-            ) -> Program[_Placed]:
+def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: int, limits: Limits
+           ) -> Program[Placed]:
     """Divides each interval's count among its times. The times after the last interval have no count."""
     edges, reached, least = np.array([0, *ends]), _before(totals), limits.pooled
     expected = _expected(ranges, len(own), least)
@@ -157,7 +157,7 @@ def _placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows:
     doubt = doubt[np.searchsorted(knots, np.arange(len(own)), "right") - 1]
     doubt[edges[1:] - 1] = 0
     doubt[:edges[-1]] *= totals.any()
-    return _Placed(spread, knots, doubt)
+    return Placed(spread, knots, doubt)
 
 
 def _expected(ranges: Array, times: int, least: int) -> _Expected:
@@ -201,11 +201,11 @@ def _at_risk(spread: Array, rows: float) -> Array:
     return np.asarray(np.maximum(rows - _before(spread[0] + spread[1])[:-1], 1e-9))
 
 
-def _while_at_risk(placed: Sequence[_Placed], rows: int, least: int) -> Array:
+def _while_at_risk(statuses: Sequence[Placed], rows: int, least: int) -> Array:
     """Moves rows away from the times at which few are at risk, and censors the last few together."""
-    spread = np.array([each.spread for each in placed])
+    spread = np.array([each.spread for each in statuses])
     at_risk = _at_risk(spread, rows)
-    for own, (_, knots, _) in zip(spread, placed, strict=True):
+    for own, (_, knots, _) in zip(spread, statuses, strict=True):
         weighted = _Expected(np.zeros(len(own)), own * at_risk, np.zeros(len(own), bool))
         own[:knots[-1]] = _scaled(weighted, knots, _before(own)[knots])[:knots[-1]]
     at_risk = _at_risk(spread, rows)

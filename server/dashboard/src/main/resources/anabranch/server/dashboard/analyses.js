@@ -11,16 +11,24 @@ const untilGaps = rows => rows.flatMap((row, index) =>
 const gapsOf = rows => d3.pairs(d3.range(rows.length).filter(index => hasValue(rows[index])))
   .filter(([before, after]) => after > before + 1).map(pair => pair.map(index => rows[index]));
 
-function addSurvival(plots, id, { table, analysis, title }) {
-  if (!table.some(hasValue)) return;
-  const groups = d3.groups(table, row => row.group).filter(([, rows]) => rows.some(hasValue))
-    .map(([name, rows]) => [name, [{ time: 0, survival: 1, low: 1, high: 1 }, ...rows]]);
+/** As [name, rows]. With competing events, each cause's incidence takes the place of the survival. */
+function curvesOf({ table, analysis, incidence }) {
+  const groups = d3.groups(table, row => row.group).map(([name, rows]) => [analysis.group ? `${analysis.group} = ${name}` : name, rows]);
+  if (!incidence) return groups.map(([name, rows]) => [name, [{ time: 0, survival: 1, low: 1, high: 1 }, ...rows]]);
+  return d3.cross(groups, new Set(incidence.map(row => row.cause)), ([name, rows], cause) => [`${cause}, ${name}`, [
+    { time: 0, survival: 0, low: 0, high: 0 },
+    ...rows.map(row => ({ time: row.time, survival: row[`incidence of ${cause}`], low: row[`low of ${cause}`], high: row[`high of ${cause}`] }))]]);
+}
+
+function addSurvival(plots, id, result) {
+  const { table, analysis, title, incidence } = result, groups = curvesOf(result).filter(([, rows]) => rows.slice(1).some(hasValue));
+  if (!groups.length) return;
   const gaps = groups.some(([, rows]) => gapsOf(rows).length) ? ". A thin line crosses times without a value" : "";
   const interpolated = table.some(row => row.interpolated) ? ", interpolated between counts" : "";
   const figure = addFigure(plots, `${title}${interpolated}, with 95% intervals${gaps}`, `run-${id}-survival`, (svg, width) => {
     const x = d3.scaleLinear().domain([0, d3.max(table, row => row.time) || 1]), y = d3.scaleLinear();
     const height = Math.max(PLOT.height, Math.round(width / 2));
-    const plot = addAxes(svg, width, { x, y, height, xLabel: analysis.time, yLabel: "probability of survival" });
+    const plot = addAxes(svg, width, { x, y, height, xLabel: analysis.time, yLabel: incidence ? "cumulative incidence" : "probability of survival" });
     const band = d3.area(row => x(row.time), row => y(row.low), row => y(row.high)).defined(hasValue).curve(d3.curveStepAfter);
     const line = d3.line(row => x(row.time), row => y(row.survival)).defined(hasValue).curve(d3.curveStepAfter);
     const straight = d3.line(row => x(row.time), row => y(row.survival));
@@ -30,7 +38,7 @@ function addSurvival(plots, id, { table, analysis, title }) {
       plot.append("path").attr("class", "gaps").attr("d", gapsOf(rows).map(straight).join(""))
         .attr("fill", "none").attr("stroke", color(index)).attr("stroke-width", 0.5);
     });
-    return analysis.group ? addLegend(svg, width, height, groups.map(([name]) => `${analysis.group} = ${name}`)) : height;
+    return analysis.group || incidence ? addLegend(svg, width, height, groups.map(([name]) => name)) : height;
   }).attr("class", "large");
   addDownload(figure.select(".caption"), "the curves", `run-${id}-result.csv`, () => csvOf(table));
 }
