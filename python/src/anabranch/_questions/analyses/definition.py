@@ -129,7 +129,7 @@ class Analysis:
     @property
     def is_by_site(self) -> bool:
         """Whether the sums have to show each site's own totals."""
-        return self.has_site and not self.only_adjusts
+        return self.has_site and not self.only_adjusts or "random" in self.options
 
     def without_site(self) -> Analysis:
         """The other terms of an analysis that only adjusts for the site."""
@@ -267,6 +267,19 @@ class Analysis:
             self._require_propensity(self.propensity["treatment"])
         if self.marginal:
             self._require_marginal(self.marginal)
+        self._require_site_models()
+
+    def _require_site_models(self) -> None:
+        if "random" in self.options:
+            others = {"the gamma family": self["family"] == "gamma", f"{SITE} in a term": self.has_site,
+                      f"{self['errors']} errors": self["errors"] != "classical"}
+            for name in [*self.options.keys() & {"weights", "marginal", "missing"},
+                         *filter(others.get, others)]:
+                raise AnabranchError(f"a random intercept does not work with {name}: remove one of them")
+        if "meta_analysis" in self.options and (self.imputations or not any(
+                len(term) == 2 and SITE in term for term in self.terms)):
+            raise AnabranchError(f"meta_analysis needs effects by site, from a term such as treated:{SITE}, "
+                                 "and no imputation")
 
     @property
     def _auxiliary(self) -> dict[str, str | None]:
@@ -420,6 +433,10 @@ def _missing(keys: Keys) -> Document:
     return _stated(missing=keys.take("missing", convert, None))
 
 
+def _meta_analysis(keys: Keys) -> Document:
+    return _stated(meta_analysis=keys.take("meta_analysis", one_of(("true", "false")), None) == "true")
+
+
 def _glm(keys: Keys) -> Document:
     # Classical errors are wrong for sampling and propensity weights.
     errors, cluster = _errors(keys, "robust" if keys.given.get("weights") else "classical")
@@ -428,7 +445,9 @@ def _glm(keys: Keys) -> Document:
     return {"family": keys.take("family", one_of(FAMILIES)), "outcome": keys.take("outcome", as_name),
             "terms": keys.take("terms", as_names), "offset": keys.take("offset", as_name, None),
             "errors": errors, "cluster": cluster, **_weights(keys),
-            **_stated(marginal=keys.take("marginal", as_name, None)), **_missing(keys)}
+            **_stated(marginal=keys.take("marginal", as_name, None),
+                      random=keys.take("random", one_of((SITE,)), None)),
+            **_missing(keys), **_meta_analysis(keys)}
 
 
 def _cox(keys: Keys) -> Document:
@@ -444,7 +463,8 @@ def _cox(keys: Keys) -> Document:
     if weights and (errors == "classical" or options["baseline"] == "shared"):
         raise AnabranchError("a weighted Cox model needs baseline: stratified, and no classical errors")
     more = _stated(strata=strata, entry=keys.take("entry", as_name, None),
-                   errors=errors != "classical" and errors, cluster=cluster, **weights, **_missing(keys))
+                   errors=errors != "classical" and errors, cluster=cluster, **weights, **_missing(keys),
+                   **_meta_analysis(keys))
     if more and options["baseline"] == "shared":
         raise AnabranchError(f"{min(more)} needs baseline: stratified")
     # Every stratum lies within one site, so "@site" adds nothing.

@@ -159,15 +159,28 @@ class Glm:
         return start
 
     def solve(self, start: Array) -> Program[Document]:
-        design, names, (center, unit) = self.design, ["Intercept", *self.design.names], self._outcome_scale
+        names, unscale = ["Intercept", *self.design.names], self.unscaling()
         beta, bread, last = yield from newton(lambda at: self.add_up(self.sums(at), at), start, names)
+        self.fitted = self.at(beta, bread)
+        return {"names": names, "params": self.params(beta).tolist(),
+                **self.measures(bread, last, unscale, len(names)),
+                **(yield from self._from_influence(self.fitted, unscale, len(names)))}
+
+    @property
+    def outcome_unit(self) -> float:
+        return self._outcome_scale[1]
+
+    def unscaling(self) -> Array:
+        """The matrix that turns standardized coefficients into those of the columns."""
+        design, unit = self.design, self.outcome_unit
         unscale = np.diag(np.append(1, 1 / design.deviations)) * unit
         unscale[0, 1:] = -design.means / design.deviations * unit
-        params = product(unscale, beta)
-        params[0] += center
-        self.fitted = self.at(beta, bread)
-        return {"names": names, "params": params.tolist(), **self.measures(bread, last, unscale, len(names)),
-                **(yield from self._from_influence(self.fitted, unscale, len(names)))}
+        return unscale
+
+    def params(self, beta: Array) -> Array:
+        params = product(self.unscaling(), beta)
+        params[0] += self._outcome_scale[0]
+        return params
 
     def slopes(self, fitted: FittedRows, last: Evaluation, intercepts: int) -> Program[Document]:
         """The result of a fit from which the intercepts were eliminated."""

@@ -28,6 +28,8 @@ def likelihood_ratio(full: Document, restricted: Document) -> tuple[float, float
                              "wald_test_terms")
     if large.imputations or small.imputations:
         raise AnabranchError("imputed rows have no likelihood: use wald_test_terms")
+    if "random" in large.options or "random" in small.options:
+        raise AnabranchError("a random intercept has no likelihood-ratio test: use wald_test_terms")
     df = estimated(full["fit"]) - estimated(restricted["fit"])
     _require_nested(large, small, df)
     _require_same_rows(full, restricted, large, small)

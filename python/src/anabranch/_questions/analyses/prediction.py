@@ -23,6 +23,7 @@ from anabranch._tables.preparation import SITE
 from anabranch._tables.scored_table import Predictions
 from anabranch.errors import AnabranchError
 
+OF_THE_FIT = "weights", "marginal", "missing", "random", "meta_analysis"  # keys that no prediction needs
 _NODE_KEYS = "left_children", "split_indices", "split_conditions", "default_left"
 
 
@@ -43,7 +44,7 @@ class FittedModel:
         if analysis.kind == GLM:
             plain = {**analysis.options, "cluster": None, "errors": "classical"}
             model = dataclasses.replace(analysis, options={
-                key: value for key, value in plain.items() if key not in ("weights", "marginal", "missing")})
+                key: value for key, value in plain.items() if key not in OF_THE_FIT})
             model = dataclasses.replace(model, categories={
                 name: values for name, values in model.categories.items() if name in model.columns})
             return FittedModel(dataclasses.replace(model,

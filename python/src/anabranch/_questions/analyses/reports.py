@@ -15,6 +15,7 @@ from anabranch._base.tabulation import Lines, lines_of
 from anabranch._questions.analyses import (
     curves,
     marginal_report,
+    meta_analysis,
     rubin,
     site_effects,
     table_one_report,
@@ -50,6 +51,7 @@ SCALES = {"binomial": "log-odds", "poisson": "log", "gamma": "log"}  # of the li
 SECTIONS = {"incidence": "Cumulative incidence at the last time", "restricted_means": "Restricted means",
             "at_risk": "Numbers at risk", "marginal_effects": "Marginal effects",
             "site_effects": "Effects by site",
+            "meta_analysis": "Random-effects meta-analysis",
             "heterogeneity": "Tests of heterogeneity between the sites",
             "proportional_hazards": "Tests of proportional hazards",
             "effective_sizes": "Effective sample sizes",
@@ -143,11 +145,15 @@ def _regression(analysis: Analysis, fit: Document, own: Document, sites: int) ->
         rows = [dict(zip(("effect", "site"), row.pop("term"), strict=True)) | row
                 for row in table["table"]]
         found |= {"site_effects": rows, "heterogeneity": tests} if rows else {}
+        if "meta_analysis" in analysis.options:
+            found["meta_analysis"] = list(meta_analysis.table(effects, own["ratio"]))
     is_adjusted = analysis.options.get("baseline") == "stratified" or analysis.balances_sites or any(
         SITE in term and set(term) <= analysis.categories.keys() for term in analysis.terms)
     remedy = "use baseline: stratified" if analysis.kind == COX else f'add "{SITE}" to the terms'
     if "intercepts" in fit:
         state = f"yes, but {without_intercepts(fit)}"
+    elif "site_variance" in fit:
+        state = f"by a random intercept with the variance {fit['site_variance']:.4g}"
     elif is_adjusted or sites < 2:
         state = ""
     elif "adjusted" not in fit:
@@ -291,7 +297,7 @@ def _errors(analysis: Analysis, fit: Document) -> str:
 
 def _glm(analysis: Analysis, fit: Document) -> Document:
     weights, errors = analysis.weight_column, _errors(analysis, fit)
-    has_deviance = not (analysis.propensity or analysis.imputations)
+    has_deviance = not analysis.propensity and "deviance" in fit
     has_likelihood = has_deviance and not (weights and analysis["family"] == "gamma")
     llf = None if not has_likelihood else _log_likelihood(analysis["family"], fit)
     aic = None if llf is None else 2 * (estimated(fit) - llf)

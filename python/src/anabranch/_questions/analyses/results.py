@@ -168,6 +168,7 @@ class RegressionResult(AnalysisResult):
         deviance: The deviance of a GLM, or None.
         pearson_chi2: The sum of its squared Pearson residuals, or None.
         scale: Its dispersion, or None.
+        site_variance: The variance of a random intercept, or None.
         times: The merged times of a shared baseline, or None.
         concordance: Harrell's index of a stratified Cox model, from the pairs within its strata, or None.
     """
@@ -179,6 +180,7 @@ class RegressionResult(AnalysisResult):
         self.deviance: float | None = self._fit.get("deviance")
         self.pearson_chi2: float | None = self._fit.get("pearson_chi2")
         self.scale: float | None = self._fit.get("scale")
+        self.site_variance: float | None = self._fit.get("site_variance")
         self.times: list[float] | None = self._fit.get("times")
         self.concordance: float | None = document.get("concordance")
         self._dfs = [row.get("df", document.get("df")) for row in document["table"]]
@@ -225,6 +227,11 @@ class RegressionResult(AnalysisResult):
     def heterogeneity(self) -> Any:
         """With those effects, a pandas DataFrame that tests whether each effect is the same at all sites."""
         return self._section("heterogeneity")
+
+    @property
+    def meta_analysis(self) -> Any:
+        """With that key, a pandas DataFrame with each effect's mean, tau2, I2 and prediction interval."""
+        return self._section("meta_analysis")
 
     @property
     def proportional_hazards(self) -> Any:

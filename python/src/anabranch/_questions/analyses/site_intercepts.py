@@ -16,6 +16,7 @@ import numpy as np
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
+from anabranch._questions.analyses import random_intercept
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.glm import FAMILIES, Glm, Sums
 from anabranch._questions.analyses.newton import Evaluation, newton
@@ -37,6 +38,8 @@ def without_intercepts(fit: Document) -> str:
 
 
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
+    if "random" in analysis.options:
+        return random_intercept.fit(Glm(analysis, rows, limits))
     if analysis.only_adjusts:
         return _adjusted(analysis, rows, limits)
     if analysis.has_site or analysis.balances_sites or len(limits.seat.sites) < 2:

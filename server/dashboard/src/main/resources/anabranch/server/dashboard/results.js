@@ -5,7 +5,8 @@ const MOST_CATEGORIES = 12;
 const SECTIONS = {
   incidence: "Cumulative incidence at the last time", restricted_means: "Restricted means", at_risk: "Numbers at risk",
   marginal_effects: "Marginal effects", site_effects: "Effects by site", heterogeneity: "Tests of heterogeneity between the sites",
-  term_tests: "Tests of terms", proportional_hazards: "Tests of proportional hazards", effective_sizes: "Effective sample sizes",
+  meta_analysis: "Random-effects meta-analysis", term_tests: "Tests of terms", proportional_hazards: "Tests of proportional hazards",
+  effective_sizes: "Effective sample sizes",
   balance: "Balance", overlap: "Overlap of the propensity scores", propensity_model: "Propensity model",
   imputed: "Imputed values", flow: "Flow of rows",
 };
