@@ -218,3 +218,20 @@ def test_stored_sets_of_sites_and_approvals_open(asked):
     assert asked.ask("ab", "training", masked=False) == RUNNING
     assert asked.ask("abc") == RUNNING
     assert asked.ask("ab").detail.endswith("the totals of c")
+
+
+@pytest.mark.parametrize("text, hides", [("", True), (TOTALS, False)])
+def test_masked_training_hides_the_row_count_without_consent(asked, text, hides):
+    asked.configure(text + "privacy.min_pooled_cell: 12\n")
+    assert asked.ask("ab", "training") == RUNNING
+    floor = asked.hospital.started[0]["floor"]
+    assert (floor["hides_rows"], floor["min_pooled"]) == (hides, 12)
+
+
+def test_a_setting_that_needs_the_row_counts_waits_for_consent_to_only_those(asked):
+    status = asked.ask("ab", "training", countsNeededBy="cohort.sampling")
+    assert status.code == CONSENT and "its cohort.sampling needs each site's row count" in status.detail
+    assert "shows this site's own row counts, but no other sums" in asked.hospital.review()
+    assert asked.approve() == RUNNING
+    started = asked.hospital.started[0]
+    assert not started["floor"]["hides_rows"] and not started["shows_own"]

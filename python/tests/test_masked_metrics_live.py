@@ -51,5 +51,8 @@ def test_reports_and_the_best_version_follow_from_the_masked_sums(tmp_path: path
     assert reports[0]["metrics"]["loss"] == pytest.approx(len(sizes) / sum(sizes), rel=1e-9)
     assert run.score["best"] == {"value": pytest.approx(np.average(sizes, weights=sizes)), "version": 2}
     assert "heldOutScore" in shown
+    assert reports[0]["metrics"]["samples"] == sum(sizes)
+    assert {site["weight"] for each in reports for site in each["contributions"]} == {0}
+    assert {site for site, own in run.provenance.items() if own["rows"]} <= {"west"}
     assert {site["clientId"] for each in reports for site in each["contributions"]
-            if site["metrics"].keys() & {"loss", "heldOutScore"}} == {"west"}
+            if site["metrics"].keys() & {"loss", "heldOutScore", "heldOutSamples", "steps"}} == {"west"}

@@ -40,6 +40,7 @@ from anabranch._protocol.codec.slices import Slices
 from anabranch.errors import AnabranchError
 from anabranch._base.formats import json_record
 from anabranch._protocol.codec.frozen import MODE
+from anabranch._protocol.privacy import pooled_count
 from anabranch._protocol.privacy import masks
 from anabranch._protocol.privacy.encrypted_buffers import CIPHERS, EncryptedBuffers, bare_key
 from anabranch._protocol.privacy.envelope import ExchangeKey
@@ -193,6 +194,8 @@ class Auditor:
     def _judge(self, report: Fields) -> bool | None:
         if reason := self._obstacle(report):
             return self._cannot_check(report, reason)
+        if pooled_count.is_on(self.opened[plan_id(report)]["plan"]):
+            report = _with_pooled_weight(report)
         blocks = {block: list(segments) for block, segments in
                   itertools.groupby(self.trained(report), lambda segment: segment["block"])}
         encoded = sum(any(self.is_encoded(report, each) for each in block) for block in blocks.values())
@@ -405,7 +408,7 @@ class Auditor:
         plan = self.opened[plan_id(report)]["plan"]
         samples = self.samples.get(answer(report, contribution))
         return kind_of(plan) != "masked" and not Terms.of(plan) or not samples or bool(
-            contribution["weight"] == min(samples, plan["maxSamples"]))
+            pooled_count.is_on(plan) or contribution["weight"] == min(samples, plan["maxSamples"]))
 
     def with_ciphertexts(self, report: Fields, segment: Fields) -> Vector:
         """The bytes of an encrypted segment's new version."""
@@ -528,6 +531,13 @@ class Auditor:
         total[positions] = self.unmasked(report, [fold.update for fold in folds])
         exponent = unit_exponent(plan, segment)
         return transform.inverse(np.ldexp(total, exponent) / sum(fold.weight for fold in folds))
+
+
+def _with_pooled_weight(report: Fields) -> Fields:
+    """Only the total of masked weights is known, and any split of it gives the same result."""
+    first, *others = report["contributions"]
+    rest = int(report["metrics"][pooled_count.REPORTED]) - len(others)
+    return {**report, "contributions": [{**first, "weight": rest}, *({**each, "weight": 1} for each in others)]}
 
 
 def _unselected(report: Fields) -> list[Fields]:

@@ -53,7 +53,7 @@ def datasets_of(run: pathlib.Path) -> list[str]:
 def shared(own: Document, with_data: bool) -> Document:
     """What the server is told."""
     keys = "release", "packages", *(("rows", "data", "dataChanged") if with_data else ())
-    return {key: own[key] for key in keys if own.get(key)}
+    return {key: own[key] for key in keys if own.get(key) and not (key == "rows" and own.get("hidesRows"))}
 
 
 def updates_of(run: pathlib.Path) -> Iterator[Document]:
@@ -122,6 +122,8 @@ class ProvenanceWatch:
         if inputs and task:
             run.own = before | {"release": inputs["release"], "packages": inputs["packages"],
                                 "rows": _rows(run.folder, task, inputs) or before.get("rows")}
+            if task["floor"].get("hides_rows"):
+                run.own["hidesRows"] = True
             if is_final or time.monotonic() >= run.scan_at:
                 began = time.monotonic()
                 datasets = {name: path for name, path in task["data"].items() if name in inputs["datasets"]}

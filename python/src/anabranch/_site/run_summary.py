@@ -91,6 +91,8 @@ def _shown(offer: Offer, disclosure: Disclosure, site: str) -> Iterator[str]:
         what = ("model updates, row count and scores, from which rows can sometimes be reconstructed"
                 if offer.task == TRAINING else "counts, sums and scores, apart from those of the other sites")
         yield f"because {disclosure.own.why}, the run shows this site's own {what}"
+    if disclosure.rows.why:
+        yield f"because {disclosure.rows.why}, the run shows this site's own row counts, but no other sums"
     for each in disclosure.differences:
         yield (f"together with run {each.run}, whose sites differ by {listed(sorted(each.sites))}, the "
                "result shows the totals of the differing sites, even if those rest on one row")

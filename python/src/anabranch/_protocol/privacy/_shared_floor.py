@@ -17,12 +17,16 @@ class SharedFloor(PrivacyFloor):
     """journal: where the spent budget is recorded, instead of in the state folder of one run
 
     shows_own: whether the site has consented to its own metrics; otherwise masked training masks them
+    hides_rows: whether the site's row counts travel only under the masks
+    min_pooled: the rows on which a masked metric must rest (privacy.min_pooled_cell); None leaves the five
     cohort: the sites with which the site has accepted the run; None if that decision did not depend on them
     needs_all: whether a plan must have all of these sites
     """
 
     journal: pathlib.Path = dataclasses.field(kw_only=True)
     shows_own: bool = dataclasses.field(default=False, kw_only=True)
+    hides_rows: bool = dataclasses.field(default=False, kw_only=True)
+    min_pooled: int | None = dataclasses.field(default=None, kw_only=True)
     cohort: Sequence[str] | None = dataclasses.field(default=None, kw_only=True, hash=False)
     needs_all: bool = dataclasses.field(default=False, kw_only=True)
 

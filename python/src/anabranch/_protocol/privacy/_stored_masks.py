@@ -7,7 +7,7 @@ these masks again, so the site neither trains twice nor releases other values.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 from anabranch._protocol.codec import frozen
 from anabranch._protocol.codec._shared_low_rank import Terms
@@ -16,14 +16,21 @@ from anabranch._protocol.privacy._pair_masks import Seeds
 from anabranch._protocol.privacy.envelope import seal
 from anabranch._protocol.privacy.hidden import HIDDEN, pack, unpack
 from anabranch._protocol.privacy.masked_buffers import WORD_BITS, MaskedBuffers, is_wide
+from anabranch._protocol.privacy.masked_metrics import Term
 from anabranch._protocol.wire.records import Fields, Records
 
 
-def describe(announcement: Fields, seeds: Seeds, records: Records, trained_for: int) -> Fields:
-    """Returns what is stored beside the update. trained_for: the first plan that it has answered"""
+def describe(announcement: Fields, seeds: Seeds, records: Records, trained_for: int,
+             metrics: Mapping[str, Term]) -> Fields:
+    """Returns what is stored beside the update.
+
+    trained_for: the first plan that it has answered
+    metrics: those under the masks
+    """
     signed = [("-" if isinstance(seed, masks._Subtracted) else "+") + seed.hex() for seed in seeds.each]
     return {"seeds": signed, "keys": seeds.keys.hex(), "jobKey": announcement["plan"]["protection"]["jobKey"],
-            "terms": terms_of(announcement, records), "trainedFor": trained_for}
+            "terms": terms_of(announcement, records), "trainedFor": trained_for,
+            "metrics": {name: list(term) for name, term in metrics.items()}}
 
 
 def terms_of(announcement: Fields, records: Records) -> str:

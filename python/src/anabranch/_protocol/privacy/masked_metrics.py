@@ -11,10 +11,11 @@ import hmac
 import math
 import secrets
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 import numpy as np
 
-from anabranch._protocol.privacy import masks
+from anabranch._protocol.privacy import masks, pooled_count
 from anabranch._protocol.privacy.hidden import Numbers, pack
 from anabranch._protocol.privacy.keys import derive
 from anabranch._protocol.wire.records import Fields
@@ -22,7 +23,10 @@ from anabranch._protocol.wire.records import Fields
 WORDS, WORD_BITS = 8, 31
 SEGMENT = -1  # takes the place of a segment's index in the derivation of the masks
 UNIT_EXPONENT = -64
-LARGEST = 2.0**108  # of a value, so that the weighted sum of a thousand sites fits its words
+VALUE_BITS, WEIGHT_BITS = 160, 41  # a metric's integer has its weighted value, then its weight, then its rows
+MOST_ROWS = 4095  # that a site counts, so that those of a thousand sites fit
+LARGEST = 2.0**54  # of a value, so that the weighted sum of a thousand sites fits its bits
+HIDDEN_WEIGHT = -1  # what an entry states in place of a weight that is masked with its value
 # The rounding error of a fraction such as an accuracy would identify it in the low digits of an exact sum.
 SIGNIFICANT_BITS = 32
 ROWS = 64  # of the table, and so the most metrics that a round sums
@@ -32,22 +36,36 @@ COMMON_POINT = 1  # where all sites that send a value openly have their share, s
 PRIMES = np.array([masks.prime(WORD_BITS, word) for word in range(1, WORDS + 1)])
 
 
-def with_servers(values: Mapping[str, float], weights: Mapping[str, int], seeds: Sequence[bytes], plan_id: int
-                 ) -> Fields:
-    """Returns the `masked` field for unmasking servers. Each metric has masks of its own.
+class Term(NamedTuple):
+    """A site's part in the sum of one metric.
 
-    weights: of the metrics to mask; 0 for one whose value is sent openly, and that only counts as a sender
+    weight: 0 if the value is sent openly, so that the site only counts as a sender
+    rows: on which the value rests
     """
-    entries = []
-    for name, weight in weights.items():
-        own = [derive(seed, f"metric/{name}") for seed in seeds]
-        words = _masked(_residues(values[name], weight)[:, None], own, plan_id)
-        entries.append({"name": name, "weight": weight, "content": pack(words.ravel(), WORD_BITS)})
-    return {"entries": entries, "table": b""}
+
+    value: float
+    weight: int
+    rows: int
 
 
-def between_sites(values: Mapping[str, float], weights: Mapping[str, int], seeds: Sequence[bytes],
-                  plan_id: int, position: int) -> Fields:
+SENT_OPENLY = Term(0, 0, 0)
+
+
+def with_servers(terms: Mapping[str, Term], seeds: Sequence[bytes], plan_id: int) -> Fields:
+    """Returns the `masked` field for unmasking servers. Each metric has masks of its own."""
+    return {"entries": [_by_itself(name, term, seeds, plan_id) for name, term in terms.items()], "table": b""}
+
+
+def _by_itself(name: str, term: Term, seeds: Sequence[bytes], plan_id: int) -> Fields:
+    own = [type(seed)(derive(seed, f"metric/{name}")) for seed in seeds]  # the type has the mask's sign
+    return _entry(name, term, pack(_masked(_residues(term)[:, None], own, plan_id).ravel(), WORD_BITS))
+
+
+def _entry(name: str, term: Term, content: bytes) -> Fields:
+    return {"name": name, "weight": HIDDEN_WEIGHT if term.weight else 0, "content": content}
+
+
+def between_sites(terms: Mapping[str, Term], seeds: Sequence[bytes], plan_id: int, position: int) -> Fields:
     """Returns the `masked` field for masks between sites.
 
     A site does not know which metrics the others have, so all send a table of the same size, in whose sum
@@ -61,25 +79,29 @@ def between_sites(values: Mapping[str, float], weights: Mapping[str, int], seeds
     near = sorted({(position + step) % size for step in range(-REACH, REACH + 1)} - {position})
     neighbors = {other: seeds[other - (other > position)] for other in near}
     table, entries = np.zeros((WORDS, ROWS), np.int64), []
-    for name, weight in weights.items():
+    for name, term in terms.items():
+        if name == pooled_count.ROWS:  # every site has it
+            entries.append(_by_itself(name, term, seeds, plan_id))
+            continue
         key, slope, elements = secrets.randbelow(FIELD), secrets.randbelow(FIELD), []
         for other, seed in neighbors.items():
-            elements.append(_token(seed, position, bool(weight), name))
-            if weight:
+            elements.append(_token(seed, position, bool(term.weight), name))
+            if term.weight:
                 elements.append(key + slope * (other + 2) + _token(seed, other, True, name))
                 elements.append(key + slope * COMMON_POINT + _token(seed, other, False, name))
-        if weight:
-            padded = _masked(_residues(values[name], weight)[:, None], [b"%032x" % key], 0)
+        if term.weight:
+            padded = _masked(_residues(term)[:, None], [b"%032x" % key], 0)
             table = (table + padded * _powers(name)) % PRIMES[:, None]
-        entries.append({"name": name, "weight": weight,
-                        "content": b"".join((each % FIELD).to_bytes(ELEMENT_BYTES) for each in elements)})
+        content = b"".join((each % FIELD).to_bytes(ELEMENT_BYTES) for each in elements)
+        entries.append(_entry(name, term, content))
     return {"entries": entries, "table": pack(_masked(table, seeds, plan_id).ravel(), WORD_BITS)}
 
 
-def _residues(value: float, weight: int) -> Numbers:
-    fraction, exponent = math.frexp(weight * value)
+def _residues(term: Term) -> Numbers:
+    fraction, exponent = math.frexp(term.weight * term.value)
     digits = round(math.ldexp(fraction, SIGNIFICANT_BITS))
     units = round(math.ldexp(digits, exponent - SIGNIFICANT_BITS - UNIT_EXPONENT))
+    units += (term.weight + (min(term.rows, MOST_ROWS) << WEIGHT_BITS)) << VALUE_BITS
     return np.array([units % prime for prime in PRIMES.tolist()])
 
 

@@ -19,6 +19,7 @@ from anabranch.errors import SitOut
 from anabranch._protocol.wire.features import PREFIX
 from anabranch._base.formats import read_journal
 from anabranch._protocol.codec.innovation import is_asked
+from anabranch._protocol.privacy import pooled_count
 from anabranch._protocol.privacy._below_floor import BelowFloor, BudgetSpent
 from anabranch._protocol.privacy._disclosure import permitted, require_rows
 from anabranch._protocol.privacy._shared_floor import SharedFloor
@@ -36,6 +37,7 @@ class Protector:
 
     def __init__(self, floor: PrivacyFloor, folder: pathlib.Path) -> None:
         self._floor = floor
+        self.hides_rows = isinstance(floor, SharedFloor) and floor.hides_rows
         self._file = floor.journal if isinstance(floor, SharedFloor) else folder / "releases"
         self._spent()  # refuses a damaged journal before the site joins
         self._warned: set[str] = set()
@@ -54,6 +56,8 @@ class Protector:
             self._warn_once(f"This federation's ε is {BASES['training']}")
         if noise and not plan["assignment"]["trainBlocks"]:
             raise SitOut("the plan asks for an evaluation, which differential privacy does not cover")
+        if plan["assignment"]["trainBlocks"]:
+            pooled_count.admit(plan, samples, self.hides_rows)
         sparse = mode_of(plan)
         if sparse and (noise and noise["by"] != "TRAINING" or plan["protection"]["clip"] or is_asked(plan)):
             raise SitOut("the plan's encoding selects elements based on the data, which rules out clipping, "
@@ -75,7 +79,8 @@ class Protector:
         if common and plan["encoding"]["errorFeedback"] and not sliced:
             raise SitOut("the plan has error feedback")
         hidden = kind_of(plan) in ("masked", "encrypted")
-        if hidden and noise and noise["by"] != "TRAINING" and plan["maxSamples"] != 1:
+        if hidden and noise and noise["by"] != "TRAINING" and (
+                plan["maxSamples"] != 1 or pooled_count.is_on(plan)):
             raise SitOut("the plan weights clients unequally, so the noise would not hide a large client")
         if noise and not is_sound(noise) or kind_of(plan) == "masked" and not (
                 8 <= plan["protection"]["bits"] < 32 or is_wide_sound(plan) and not sparse):

@@ -14,7 +14,7 @@ from anabranch._protocol.codec.indices import GAP_VARINT
 from anabranch._protocol.codec.ranges import saturated
 from anabranch._protocol.codec.values import Floats
 from anabranch.errors import SitOut
-from anabranch._protocol.privacy import _pair_masks, exact_sums, masked_parameters, masks, single_words
+from anabranch._protocol.privacy import _pair_masks, exact_sums, masked_parameters, masks, pooled_count, single_words
 from anabranch._protocol.privacy.encrypted_buffers import EncryptedBuffers
 from anabranch._protocol.privacy.envelope import OVERHEAD_BYTES, ExchangeKey, seal
 from anabranch._protocol.privacy.floor import kind_of
@@ -53,7 +53,7 @@ class ProtectedUpdate:
         self._announcement, self._pairs = announcement, _pairs
         self._kind, self._asked = kind_of(self._plan), self._plan["protection"] or {"clip": 0}
         self._noise = self._plan["training"]["noise"] or {"by": None}
-        self._weight = min(head["samples"], self._plan["maxSamples"])
+        self._weight = pooled_count.weight_of(self._plan, head["samples"])
         self._ticket = {"maskKey": b"", "signature": b""}
         self._dither_key = b""
         self.seeds: list[bytes] = []  # of its masks

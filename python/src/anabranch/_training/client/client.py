@@ -26,6 +26,7 @@ from anabranch._training.methods.registry import by_name
 from anabranch._protocol.transport.model_wait import ModelWait
 from anabranch._protocol.wire.notices import Notice, SiteNotice
 from anabranch._training.client.outbox import each_record
+from anabranch._protocol.privacy import pooled_count
 from anabranch._protocol.privacy.floor import PrivacyFloor
 from anabranch._protocol.privacy.protector import Protector
 from anabranch._protocol.wire.records import Fields
@@ -288,6 +289,8 @@ class Client:
         elif samples < self._protector._floor.min_rows:  # leaving must not reveal the count either
             samples = min(samples, 1)
         role = f",{_EVALUATOR}" if self._only_evaluates else "" if samples else f",{PROVISIONAL}"
+        if self._protector.hides_rows:
+            samples, role = 1, f"{role},{pooled_count.FEATURE}"
         return {"clientId": self.me, "session": self.state.session, "status": status, "samples": samples or 1,
                 "memoryBytes": self._declared(), "agent": declare_all(agent) + role,
                 "maskKey": self._mask_key(), "protocol": PROTOCOL}
@@ -364,6 +367,10 @@ class Client:
         if (plan and plan["round"] == update.round and announcement["sequence"] > update.sequence
                 and frozen.supersedes(plan, update.plan_id, update.round)):
             if not self._writer.can_repeat(announcement):
+                self._withdraw()
+            return
+        if pooled_count.ROWS in update.metrics:  # a count has no receipt
+            if announcement["sequence"] > update.sequence and (not plan or plan["planId"] != update.plan_id):
                 self._withdraw()
             return
         if self._is_awaited(update.plan_id, receipts):
@@ -460,7 +467,8 @@ class Client:
                 self.state.acknowledged()
                 release_buffers()
                 update = self.state.pending
-                self.listener.sent(plan, update.metrics, sum(update.lengths))
+                if not pooled_count.is_asked(plan):
+                    self.listener.sent(plan, update.metrics, sum(update.lengths))
         self._open = None
 
     def manifest(self, announcement: Fields) -> Fields:
@@ -503,6 +511,9 @@ class Client:
             method, parameters = requested(plan, self._methods)
             self._protector.admit(plan, self.state.samples)
             self._writer.admit(announcement, manifest)
+            if pooled_count.is_asked(plan):
+                self._writer.write_count(announcement)
+                return
             if self._reusable and self._reusable.first_plan != frozen.first_plan(plan):
                 self._reusable = None
             if self._reusable and hasattr(self.trainer, "settle"):

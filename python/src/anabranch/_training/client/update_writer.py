@@ -11,10 +11,11 @@ from anabranch._base.vectors import Sliced
 from anabranch._protocol.codec import UpdateEncoder, _shared_low_rank, frozen
 from anabranch._protocol.codec.innovation import Novelty, is_asked
 from anabranch._protocol.codec.update import has_common_positions
-from anabranch._protocol.privacy import _pair_masks, _shortening, _stored_masks
+from anabranch._protocol.privacy import _pair_masks, _shortening, _stored_masks, pooled_count
 from anabranch._protocol.privacy._shared_floor import SharedFloor
 from anabranch._protocol.privacy.exact_sums import TENSOR, Runs
 from anabranch._protocol.privacy.floor import kind_of
+from anabranch._protocol.privacy.masked_metrics import Term
 from anabranch._protocol.privacy.protector import Protector
 from anabranch._protocol.privacy.update import ProtectedUpdate
 from anabranch._protocol.transport.topics import Topics
@@ -68,33 +69,32 @@ class UpdateWriter:
         pending, plan, records = self._state.pending, announcement["plan"], self._topics.records
         assert pending and pending.masks
         stored, seeds = pending.masks, self.pairs.seeds(announcement)
-        last = records.decode(self._state.record(len(pending.lengths) - 1), branches=True)
-        weights = {each["name"]: each["weight"] for each in last.get("masked", {}).get("entries", ())}
+        terms = {name: Term(*term) for name, term in stored.get("metrics", {}).items()}
         shown = records.decode(self._state.record(0))["metrics"]
-        self._head(plan, pending.samples, shown, repeats=pending.plan_id, **_logged(pending.metrics, weights))
+        self._head(plan, pending.samples, shown, repeats=pending.plan_id, **_logged(terms))
 
         def again(part: int) -> bytes:
             old = records.decode(self._state.record(part), branches=True)
             if "masked" in old:
-                masked = pooled_metrics.masked(pending.metrics, weights, plan, self._me, seeds.each)
+                masked = pooled_metrics.masked(terms, plan, self._me, seeds.each)
                 return records.encode("ClientMetrics", {**old, "planId": plan["planId"], "masked": masked})
             new = _stored_masks.masked_again(old, stored, plan, manifest, seeds)
             return records.encode("ClientUpdate", new)
 
         self.pairs.spend(announcement)
         self._state.repeat(announcement, map(again, range(len(pending.lengths))),
-                           _stored_masks.describe(announcement, seeds, records, stored["trainedFor"]))
+                           _stored_masks.describe(announcement, seeds, records, stored["trainedFor"], terms))
 
     def _protected(self, announcement: Fields, head: Fields) -> ProtectedUpdate:
         return ProtectedUpdate(announcement, head, self._topics, self._signer, self.pairs.seeds(announcement))
 
     def _keep(self, announcement: Fields, head: Fields, metrics: dict[str, float], protected: ProtectedUpdate,
               records: Iterable[bytes], left_out: Mapping[int, Sliced], more: Iterable[int] = (),
-              evaluates: bool = False) -> None:
+              evaluates: bool = False, terms: Mapping[str, Term] | None = None) -> None:
         plan, masks = announcement["plan"], None
         if _pair_masks.is_asked(plan):
             masks = _stored_masks.describe(announcement, protected._pairs, self._topics.records,
-                                           plan["planId"])
+                                           plan["planId"], terms or {})
         if protected._pairs.each:
             self.pairs.spend(announcement)
         self._state.prepare(announcement, head["samples"], metrics,
@@ -114,7 +114,8 @@ class UpdateWriter:
 
     def _head(self, plan: Fields, samples: int, metrics: dict[str, float], **described: object) -> Fields:
         head = {"clientId": self._me, "session": self._state.session, "planId": plan["planId"],
-                "round": plan["round"], "samples": samples, "metrics": metrics}
+                "round": plan["round"], "samples": 1 if self._protector.hides_rows else samples,
+                "metrics": metrics}
         SentLog(self._state.folder)("update", **head, protection=kind_of(plan), **described)
         return head
 
@@ -123,13 +124,24 @@ class UpdateWriter:
         metrics = self._protector._permitted(metrics, evaluates=True)
         samples = max(1, int(metrics.get("heldOutSamples", self._state.samples)))
         pooled = self._pooled(announcement, samples, metrics)
-        head = self._head(announcement["plan"], samples, pooled.shown if pooled else metrics,
-                          **_logged(metrics, pooled.weights if pooled else {}))
+        self._write_metrics(announcement, samples, metrics, pooled)
+
+    def write_count(self, announcement: Fields) -> None:
+        """Writes the site's part in the pooled count of a cohort."""
+        samples = self._state.samples
+        self._protector._require_rows(samples)
+        terms = pooled_metrics.with_rows({}, announcement["plan"], samples)
+        self._write_metrics(announcement, samples, {pooled_count.ROWS: samples}, PooledMetrics({}, terms))
+
+    def _write_metrics(self, announcement: Fields, samples: int, metrics: dict[str, float],
+                       pooled: PooledMetrics | None) -> None:
+        shown, terms = pooled or (metrics, {})
+        head = self._head(announcement["plan"], samples, shown, **_logged(terms))
         protected, only = self._protected(announcement, head), dict(head, part=0, parts=1)
-        encode = self._metrics_part(announcement, metrics, pooled, protected)
+        encode = self._metrics_part(announcement, pooled, protected)
         records = self._topics.records
         record = encode(only) if encode else records.encode("ClientUpdate", dict(only, segments=[]))
-        self._keep(announcement, head, metrics, protected, [record], {}, evaluates=True)
+        self._keep(announcement, head, metrics, protected, [record], {}, evaluates=True, terms=terms)
 
     def _write_request(self, announcement: Fields, entries: list[Fields]) -> None:
         """Writes an update without values, which asks for other segments."""
@@ -142,23 +154,24 @@ class UpdateWriter:
         plan, floor, warn = announcement["plan"], self._protector._floor, self._protector._warn_once
         if not isinstance(floor, SharedFloor) or kind_of(plan) != "masked":
             return None
-        shown, weights = pooled_metrics.pooled(metrics, plan, samples, floor.shows_own, warn)
-        scores = [name for name, weight in weights.items() if weight and pooled_metrics.is_score(name, plan)]
+        shown, terms = pooled_metrics.pooled(metrics, plan, samples, floor, warn)
+        scores = [name for name, term in terms.items() if term.weight and pooled_metrics.is_score(name, plan)]
         if len(plan["cohort"]) < _pair_masks.FEWEST_SITES and _pair_masks.is_between_sites(plan):
-            withheld, why = list(weights), "fewer than three sites are asked for them"
+            withheld, why = list(terms), "fewer than three sites are asked for them"
         elif _shortening.METRIC in metrics:
-            withheld, why = list(weights), "it has already answered for that model with other sites"
+            withheld, why = list(terms), "it has already answered for that model with other sites"
         else:
             withheld = scores if scores and not self._cohorts.claim_scores(announcement) else []
             why = "it has already scored that model with other sites, and two sums would differ by theirs"
-        if any(weights[name] for name in withheld):
+        if any(terms[name].weight for name in withheld):
             warn(f"This site leaves its metrics or scores out of a round if {why}")
-        return PooledMetrics(shown, {name: weights[name] for name in weights if name not in withheld})
+        kept = {name: term for name, term in terms.items() if name not in withheld}
+        return PooledMetrics(shown, pooled_metrics.with_rows(kept, plan, samples))
 
-    def _metrics_part(self, announcement: Fields, metrics: dict[str, float], pooled: PooledMetrics | None,
-                      protected: ProtectedUpdate) -> Callable[[Fields], bytes] | None:
+    def _metrics_part(self, announcement: Fields, pooled: PooledMetrics | None, protected: ProtectedUpdate
+                      ) -> Callable[[Fields], bytes] | None:
         """Returns what encodes the part with the masked metrics, if the update needs one."""
-        masked = pooled_metrics.masked(metrics, pooled.weights, announcement["plan"], self._me,
+        masked = pooled_metrics.masked(pooled.terms, announcement["plan"], self._me,
                                        protected.seeds) if pooled else None
         if masked is None:
             return None
@@ -211,7 +224,7 @@ class UpdateWriter:
             encoder._shorten = _shortening.Shortening()
             metrics = {_shortening.METRIC: 1.0, **dict(list(metrics.items())[:MAX_METRICS - 1])}
         if encoder._low_rank:
-            encoder._low_rank.weight = min(samples, plan["maxSamples"])
+            encoder._low_rank.weight = pooled_count.weight_of(plan, samples)
             encoder._low_rank.heaviest = max(1.0, plan["maxSamples"] / self._state.samples)
         more = _shared_low_rank.residual_marks(plan)
         rates = self._topics.observer.rates
@@ -230,23 +243,25 @@ class UpdateWriter:
                 self._method_store.stage(run.method, announcement, state)
             pooled = None if _is_exact(encoder.manifest) else self._pooled(announcement, samples, metrics)
             shown = slow_link.with_rates(pooled.shown if pooled else metrics, plan, rates)
-            update = self._head(plan, samples, shown, **_logged(metrics, pooled.weights if pooled else {}),
+            terms = pooled.terms if pooled else {}
+            update = self._head(plan, samples, shown, **_logged(terms),
                                 values=sum(segment["length"] for segment in encoder.segments),
                                 encoding=plan["encoding"].get("preset"), noise=plan["training"]["noise"])
-            protected = self._protected(announcement, update)
+            protected = self._protected(announcement, {**update, "samples": samples})
             # The job adds masked changes to the published values, not to their copies in the model's dtype.
             outbox.protect(protected, received)
             records = each_record(update, outbox.segments,
                                   lambda part: self._topics.records.encode("ClientUpdate", part),
                                   MOST_BYTES - protected.overhead, upload.entries,
-                                  self._metrics_part(announcement, metrics, pooled, protected))
-            self._keep(announcement, update, metrics, protected, records, outbox.kept, more)
+                                  self._metrics_part(announcement, pooled, protected))
+            self._keep(announcement, update, metrics, protected, records, outbox.kept, more, terms=terms)
         return protected.clipped
 
 
-def _logged(metrics: Mapping[str, float], weights: Mapping[str, int]) -> Fields:
+def _logged(terms: Mapping[str, Term]) -> Fields:
     """The site's log has the masked metrics as they were before masking."""
-    masked = {name: metrics[name] for name, weight in weights.items() if weight}
+    masked = {name: term.weight if name == pooled_count.ROWS else term.value
+              for name, term in terms.items() if term.weight}
     return {"maskedMetrics": masked} if masked else {}
 
 

@@ -97,7 +97,7 @@ final class ClientRecordRules {
     for (MaskedMetric entry : entries) {
       checkMetric(entry.name(), 0);
       require(
-          0 <= entry.weight()
+          MaskedMetric.HIDDEN_WEIGHT <= entry.weight()
               && entry.weight() <= Integer.MAX_VALUE
               && entry.content().length() <= MAX_MASKED_BYTES,
           "the weight or the length of masked metric %s is out of range",

@@ -24,7 +24,10 @@ public enum ClientFeature {
   /** Reports a slow network link in its updates, if the plan says that the job understands that. */
   LINK_RATES,
   /** Only evaluates: it is never selected for training, and counts in no training quorum. */
-  EVALUATOR;
+  EVALUATOR,
+
+  /** Hides its samples in masked rounds: its records say 1, and its weight is under the masks. */
+  HIDDEN_COUNT;
 
   private static final String MARKER = " features=";
 

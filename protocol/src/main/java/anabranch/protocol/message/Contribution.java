@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.protocol.message;
 
+import anabranch.protocol.Internal;
 import com.fasterxml.jackson.annotation.JsonFormat;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import java.util.List;
@@ -13,7 +14,7 @@ import java.util.Map;
  * @param planId of the plan that it answered; null for the round's own
  * @param staleness how old the model was that it started from, in versions, or in updates where
  *     each is mixed in by itself; 0 for the newest
- * @param weight samples that counted
+ * @param weight samples that counted; 0 if only the round's total is known
  * @param scale what its changes were multiplied with, 0 to 1: less than 1 if they were clipped, or
  *     came for an earlier plan
  * @param bufferScale the same for its buffers, which are scaled down by clipping alone
@@ -63,6 +64,21 @@ public record Contribution(
         payloadBytes,
         metrics,
         null);
+  }
+
+  @Internal
+  public Contribution withoutWeight() {
+    return new Contribution(
+        clientId,
+        planId,
+        staleness,
+        0,
+        scale,
+        bufferScale,
+        trainedBlocks,
+        payloadBytes,
+        metrics,
+        discount);
   }
 
   /** The same with other metrics. */

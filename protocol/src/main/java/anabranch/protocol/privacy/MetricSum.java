@@ -14,9 +14,10 @@ import java.util.stream.Stream;
  *
  * @param total of the values times their weights
  * @param weight the sum of those weights
+ * @param rows on which the values rest, as far as a site counts them: up to 4,095
  */
 @Internal
-public record MetricSum(double total, long weight) {
+public record MetricSum(double total, long weight, long rows) {
 
   /** The most metrics that a round sums. */
   static final int MAX_NAMES = 64;
@@ -31,6 +32,11 @@ public record MetricSum(double total, long weight) {
 
   /** No honest sum is larger, so the remaining 33 bits of the words show a wrong mask. */
   private static final int MAX_BITS = 214;
+
+  /** A hidden weight lies above these bits of its value, and the rows lie above the weight. */
+  private static final int VALUE_BITS = 160;
+
+  private static final int WEIGHT_BITS = 41;
 
   /** The names that any of the sites has masked a value for, in ascending order. */
   static List<String> names(List<MaskedMetrics> sites) {
@@ -49,9 +55,20 @@ public record MetricSum(double total, long weight) {
   /** Returns the sum with these residues, or empty if a mask was wrong. */
   static Optional<MetricSum> of(long[] residues, List<MaskedMetrics> sites, String name) {
     BigInteger units = new Residues(WORDS).combine(word -> residues[word]);
-    long weight = valuesOf(sites, name).mapToLong(MaskedMetric::weight).sum();
-    return units.bitLength() > MAX_BITS
-        ? Optional.empty()
-        : Optional.of(new MetricSum(Math.scalb(units.doubleValue(), UNIT_EXPONENT), weight));
+    List<Long> weights = valuesOf(sites, name).map(MaskedMetric::weight).toList();
+    long stated = weights.stream().mapToLong(weight -> Math.max(0, weight)).sum();
+    BigInteger counts = BigInteger.ZERO;
+    if (weights.contains(MaskedMetric.HIDDEN_WEIGHT)) {
+      counts = units.add(BigInteger.ONE.shiftLeft(VALUE_BITS - 1)).shiftRight(VALUE_BITS);
+      units = units.subtract(counts.shiftLeft(VALUE_BITS));
+    }
+    if (units.bitLength() > MAX_BITS || counts.signum() < 0 || counts.bitLength() >= Long.SIZE) {
+      return Optional.empty();
+    }
+    return Optional.of(
+        new MetricSum(
+            Math.scalb(units.doubleValue(), UNIT_EXPONENT),
+            stated + counts.longValue() % (1L << WEIGHT_BITS),
+            stated + (counts.longValue() >> WEIGHT_BITS)));
   }
 }

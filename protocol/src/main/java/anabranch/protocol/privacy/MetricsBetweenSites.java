@@ -9,6 +9,7 @@ import anabranch.protocol.Internal;
 import anabranch.protocol.codec.Hidden;
 import anabranch.protocol.message.MaskedMetric;
 import anabranch.protocol.message.MaskedMetrics;
+import anabranch.protocol.message.PooledCount;
 import anabranch.protocol.model.Digest;
 import java.math.BigInteger;
 import java.nio.ByteBuffer;
@@ -54,9 +55,11 @@ public final class MetricsBetweenSites {
    * @param sites what each site of the cohort has sent, in the order of their ids
    */
   public static Map<String, MetricSum> open(List<MaskedMetrics> sites) {
-    List<String> names = MetricSum.names(sites);
+    List<String> names =
+        MetricSum.names(sites).stream().filter(name -> !name.equals(PooledCount.ROWS)).toList();
     long[] points = names.stream().mapToLong(MetricsBetweenSites::pointOf).toArray();
     Map<String, MetricSum> sums = new TreeMap<>();
+    rows(sites).ifPresent(sum -> sums.put(PooledCount.ROWS, sum));
     if (names.size() > MAX_NAMES
         || Arrays.stream(points).distinct().count() < points.length
         || sites.stream()
@@ -77,6 +80,17 @@ public final class MetricsBetweenSites {
           .ifPresent(sum -> sums.put(name, sum));
     }
     return sums;
+  }
+
+  /** All sites have this metric, so its masks cancel without the table, which may be too small. */
+  private static Optional<MetricSum> rows(List<MaskedMetrics> sites) {
+    List<MaskedMetric> entries = MetricSum.valuesOf(sites, PooledCount.ROWS).toList();
+    long[] residues = new long[WORDS.size()];
+    for (MaskedMetric entry : entries) {
+      long[] words = Hidden.unpack(entry.content(), residues.length, WORD_BITS);
+      Arrays.setAll(residues, word -> residues[word] + words[word]);
+    }
+    return entries.isEmpty() ? Optional.empty() : MetricSum.of(residues, sites, PooledCount.ROWS);
   }
 
   private static long pointOf(String name) {

@@ -11,8 +11,10 @@ import anabranch.protocol.codec.Hidden;
 import anabranch.protocol.message.MaskedMetric;
 import anabranch.protocol.message.MaskedMetrics;
 import anabranch.protocol.message.MetricSenders;
+import anabranch.protocol.message.PooledCount;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -47,6 +49,8 @@ public final class MetricsWithServers {
                     .boxed()
                     .toList()))
         .filter(metric -> metric.updates().size() >= Masks.FEWEST_CONTRIBUTORS)
+        // A round needs its rows, however many other metrics it has.
+        .sorted(Comparator.comparing(metric -> !metric.name().equals(PooledCount.ROWS)))
         .limit(MAX_NAMES)
         .toList();
   }

@@ -97,6 +97,7 @@ public sealed interface Order {
    * @param untrained elements that stay as they are, or null
    * @param streamedSum the number of an exact sum that is published at once and leaves the values
    *     as they are; otherwise null
+   * @param weight of all that was folded, if the single weights are masked; otherwise null
    */
   record Step(
       int segment,
@@ -104,8 +105,20 @@ public sealed interface Order {
       Mixing mixing,
       Perturbation noise,
       Untrained untrained,
-      Integer streamedSum)
+      Integer streamedSum,
+      Long weight)
       implements Order {
+
+    public Step(
+        int segment,
+        long number,
+        Mixing mixing,
+        Perturbation noise,
+        Untrained untrained,
+        Integer streamedSum) {
+      this(segment, number, mixing, noise, untrained, streamedSum, null);
+    }
+
     public Step(int segment, long number, Mixing mixing, Perturbation noise, Untrained untrained) {
       this(segment, number, mixing, noise, untrained, null);
     }

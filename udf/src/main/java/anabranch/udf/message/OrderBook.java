@@ -23,6 +23,9 @@ public final class OrderBook {
   private final long[] next;
   private Consumer<Order> output = order -> {};
 
+  /** Set only while a round closes, so it is never stored. */
+  private Long stepWeight;
+
   public OrderBook(int segments) {
     next = new long[segments];
   }
@@ -109,8 +112,7 @@ public final class OrderBook {
       Function<Segment, Order.Perturbation> noise,
       long sequence) {
     for (Segment segment : segments) {
-      Mixing own = segment.role() == Role.BUFFER ? mixing.ofBuffers() : mixing;
-      output.accept(new Order.Step(segment.index(), next(segment), own, noise.apply(segment)));
+      step(segment, mixing, noise.apply(segment), null);
       publish(segment, next, fromVersion, next.isWhole(), sequence);
     }
   }
@@ -122,7 +124,14 @@ public final class OrderBook {
    */
   public void step(Segment segment, Mixing mixing, Order.Perturbation noise, Untrained untrained) {
     Mixing own = segment.role() == Role.BUFFER ? mixing.ofBuffers() : mixing;
-    output.accept(new Order.Step(segment.index(), next(segment), own, noise, untrained));
+    output.accept(
+        new Order.Step(segment.index(), next(segment), own, noise, untrained, null, stepWeight));
+  }
+
+  /** Has the following steps divide by this weight. With null, they add up those of their folds. */
+  @Internal
+  public void weighSteps(Long weight) {
+    stepWeight = weight;
   }
 
   /**

@@ -232,6 +232,12 @@ final class Admission {
       // The site was restarted with an older release after the plan was made.
       refusals.reject(
           update, Rejection.OUTDATED, "%s", RequiredProtocol.describe(List.of(update.clientId())));
+    } else if (weights.evadesLimit(client, round)) {
+      refusals.reject(
+          update,
+          Rejection.TOO_MANY_SAMPLES,
+          "its invitation has --max-samples, but the site hides its row count: invite it without"
+              + " that limit, or have it set privacy.allow_site_totals");
     } else if (weights.isOverweight(update, client, round)) {
       UpdateWeight most = weights.capped(update, client, round);
       refusals.reject(
@@ -353,8 +359,8 @@ final class Admission {
               round.plan().round(),
               client.clientId(),
               SiteNotice.Kind.UNTRAINED,
-              "fit trained nothing, but the update counts with its %d rows. A Python loop must train the model that it is given, and a Java trainer must return a trained copy"
-                  .formatted(submission.samples())));
+              "fit trained nothing, but the update counts with its %s. A Python loop must train the model that it is given, and a Java trainer must return a trained copy"
+                  .formatted(UpdateWeights.stated(submission, client))));
     }
     if (weights.isProvisional(client)) {
       state.registry.counted(client, submission.samples());

@@ -558,6 +558,12 @@ public final class Coordinator {
       announcer.announce(evaluated);
       return;
     }
+    if (closing.closeCount(now)) {
+      backoff.begin(now);
+      open(now);
+      announcer.announce(null);
+      return;
+    }
     Closed closed = closing.close(now);
     if (closed.report().outcome() == RoundOutcome.COMPLETED) {
       backoff.forgetFailures();

@@ -8,6 +8,7 @@ import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Mixing;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PooledCount;
 import anabranch.protocol.message.Receipt;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReceipts;
@@ -122,6 +123,25 @@ final class RoundClosing {
     return waiting.isPresent();
   }
 
+  /**
+   * Ends a plan that has got the cohort's pooled count, and returns whether it has. The round then
+   * opens again with its number and seed. Without a count, it fails like any other round.
+   */
+  boolean closeCount(long now) {
+    admission.judgeAllEarly(now);
+    OpenRound round = state.rounds.open();
+    if (!PooledCount.isAsked(round.plan())
+        || round.completed() < policy.round().quorum()
+        || state.features.masking().beforeClose(round, true).isPresent()
+        || !state.features.counts().take(round)) {
+      return false;
+    }
+    round.submissions().values().forEach(answer -> end(answer, true));
+    state.rounds.end(true);
+    state.rounds.reuseNumber();
+    return true;
+  }
+
   /** Closes the open round, completed if the quorum was reached and no feature objects. */
   Closed close(long now) {
     admission.judgeAllEarly(now);
@@ -163,7 +183,13 @@ final class RoundClosing {
       contributions =
           Contributions.of(
               endings.folded(), plan, manifest, policy.similarity(), heldOutRows(), sums);
+      if (PooledCount.isOn(plan)) {
+        long weight = state.features.metrics().weight(round).orElseThrow();
+        contributions = contributions.withPooledWeight(weight);
+        state.model.orders().weighSteps(weight);
+      }
       published = commit(round, mixing, contributions, now);
+      state.model.orders().weighSteps(null);
     } else {
       round.segments().stream().forEach(state.model.orders()::discard);
     }
@@ -315,6 +341,9 @@ final class RoundClosing {
       contributions =
           Contributions.of(
               round.submissions(), plan, manifest, /* similarity= */ false, null, sums);
+      if (new UpdateWeights(policy, state).arePooled(List.copyOf(round.cohort()))) {
+        contributions = contributions.withoutWeights();
+      }
       best.keepIfBest(round, contributions, now);
       Map<String, Double> metrics = new TreeMap<>(newestMetrics);
       metrics.putAll(contributions.metrics());

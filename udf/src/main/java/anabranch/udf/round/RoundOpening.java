@@ -9,6 +9,7 @@ import anabranch.protocol.message.BlockGrid;
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.PlanExtras;
+import anabranch.protocol.message.PooledCount;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Span;
 import anabranch.protocol.message.TrainingSettings;
@@ -86,7 +87,11 @@ final class RoundOpening {
             .mapToLong(OpenRound::maxWeight)
             .filter(weight -> weight != UpdateWeights.UNKNOWN)
             .reduce(maxWeight(cohort), Math::max);
-    long greatest = policy.aggregation().selection().greatestWeight(maxWeight);
+    boolean isPooled = new UpdateWeights(policy, state).arePooled(cohort);
+    long pooled = state.features.counts().totalOf(cohort);
+    // The ranges only have to hold the sum, so the mean weight can stand for the largest one.
+    long planned = isPooled ? Math.max(0, pooled - 1) / cohort.size() + 1 : maxWeight;
+    long greatest = policy.aggregation().selection().greatestWeight(planned);
     int contributions = cohort.size() + state.earlier.clients();
     List<Span> divided =
         spans.divide(
@@ -115,7 +120,7 @@ final class RoundOpening {
       training =
           LowRankSum.declare(
               training,
-              totalWeight(cohort, maxWeight, cohort.size()),
+              isPooled ? Math.max(1, pooled) : totalWeight(cohort, maxWeight, cohort.size()),
               policy.bounds().parameters(),
               // A round may have failed because the directions are no longer on their topic.
               state.backoff.failuresInRow() == 0,
@@ -127,6 +132,12 @@ final class RoundOpening {
         && policy.round().quorum() >= cohort.size()) {
       training = training.withExtra(ExactSum.WHOLE_COHORT, "true");
     }
+    training =
+        state
+            .features
+            .uploads()
+            .declare(
+                state.features.addTerms(training, cohort), cohort, policy.aggregation().rule());
     Plan plan =
         new Plan(
             state.rounds.planId(state.incarnation(), round, policy.settings()),
@@ -143,11 +154,7 @@ final class RoundOpening {
                 divided),
             seed,
             policy.round().deadline().toMillis(),
-            state
-                .features
-                .uploads()
-                .declare(
-                    state.features.addTerms(training, cohort), cohort, policy.aggregation().rule()),
+            isPooled ? PooledCount.declare(training, pooled) : training,
             policy.encoding().withoutFrozenBlocks(manifest),
             trained.stream()
                 .map(b ->
@@ -155,10 +162,12 @@ final class RoundOpening {
                         manifest.blocks().get(b), policy, greatest, contributions, ranges))
                 .toList(),
             // Who hides an update weighs it, and has to come to the weight that it has here.
-            policy.clientsWeigh() ? maxWeight : policy.round().maxSamples(),
+            policy.clientsWeigh() ? planned : policy.round().maxSamples(),
             drawn.draw(),
             policy.cohort().restMillis(eligible.size(), state.rounds.lastRoundMillis()),
-            policy.privacy().forPlan(totalWeight(cohort, maxWeight)));
+            policy
+                .privacy()
+                .forPlan(isPooled ? Math.max(1, pooled) : totalWeight(cohort, maxWeight)));
     String clamped =
         affordable < wanted
             ? "cohort clamped from %d to %d: limited by the heap for comparing updates, or by the size of an announcement"

@@ -3,10 +3,14 @@ package anabranch.udf.round;
 
 import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.ClientFeature;
+import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.SiteNotice;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.round.lifecycle.OpenRound;
+import anabranch.udf.round.update.Submission;
 import anabranch.udf.round.update.UpdateWeight;
+import java.util.List;
+import java.util.Objects;
 
 /** Decides what an update weighs. */
 final class UpdateWeights {
@@ -59,6 +63,32 @@ final class UpdateWeights {
         isProvisional(client) ? update.samples() : client.samples(),
         state.registry.sampleLimit(client.clientId()),
         round.maxWeight());
+  }
+
+  /** Whether the weights of a cohort differ, and have to travel under the masks. */
+  boolean arePooled(List<String> cohort) {
+    return cohort.stream()
+        .map(state.registry::get)
+        .filter(Objects::nonNull)
+        .anyMatch(this::hidesWeight);
+  }
+
+  /** Whether the operator has limited a weight that the job cannot see. */
+  boolean evadesLimit(ClientCheckIn client, OpenRound round) {
+    return hidesWeight(client)
+        && !round.plan().evaluates()
+        && state.registry.sampleLimit(client.clientId()) < Long.MAX_VALUE;
+  }
+
+  /** An update's rows for a message, such as "120 rows". */
+  static String stated(Submission update, ClientCheckIn client) {
+    return ClientFeature.HIDDEN_COUNT.isDeclaredBy(client) ? "rows" : update.samples() + " rows";
+  }
+
+  private boolean hidesWeight(ClientCheckIn client) {
+    return policy.privacy().kind() == Protection.Kind.MASKED
+        && policy.weight(policy.round().maxSamples()) > 1
+        && ClientFeature.HIDDEN_COUNT.isDeclaredBy(client);
   }
 
   /** A hidden update is already multiplied by its weight, so the job cannot lower that. */

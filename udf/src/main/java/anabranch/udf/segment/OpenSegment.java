@@ -368,6 +368,9 @@ final class OpenSegment {
       lost |= gathering.lost;
       gathering.folds.forEach(fold -> weight += fold.weight());
     }
+    if (weight > 0 && order.weight() != null) {
+      weight = order.weight();
+    }
     sums.set(Gathering.together(sums.get(), gathering == null ? null : gathering.sums));
     if (ExactSum.isSummed(manifest, segment)) {
       openExactSum(segment, order.streamedSum());

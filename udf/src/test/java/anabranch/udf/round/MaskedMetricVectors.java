@@ -14,13 +14,20 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 
-/** What Python sites have sent for a round. {@code test_masked_metrics.py} writes the file. */
+/**
+ * What Python sites have sent for a round. {@code test_masked_metrics.py} writes {@code
+ * hidden-weights.txt}. The other file has the stated weights of earlier sites.
+ */
 record MaskedMetricVectors(List<MaskedMetrics> sites) {
 
   /** A line has a case's name, a site's table, and the name, weight and content of its entries. */
   static Map<String, MaskedMetricVectors> read() throws IOException {
     Map<String, MaskedMetricVectors> cases = new TreeMap<>();
-    for (String line : Files.readAllLines(Path.of("src/test/resources/masked-metrics.txt"))) {
+    List<String> lines = new ArrayList<>();
+    for (String file : List.of("masked-metrics.txt", "hidden-weights.txt")) {
+      lines.addAll(Files.readAllLines(Path.of("src/test/resources", file)));
+    }
+    for (String line : lines) {
       String[] fields = line.split(";");
       List<MaskedMetric> entries =
           Arrays.stream(fields)

@@ -7,6 +7,7 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.message.MaskedMetric;
 import anabranch.protocol.message.MaskedMetrics;
 import anabranch.protocol.message.MetricSenders;
+import anabranch.protocol.message.PooledCount;
 import anabranch.protocol.privacy.MetricSum;
 import anabranch.protocol.privacy.MetricsBetweenSites;
 import anabranch.protocol.privacy.MetricsWithServers;
@@ -30,12 +31,20 @@ class MaskedMetricsTest {
     assertThat(MetricsBetweenSites.open(sites))
         .isEqualTo(
             Map.of(
-                "three", new MetricSum(-1 * 0x1p-30 + 2 * 0x1p-29 + 3 * 0x1p-28, 6),
-                "twoAndOne", new MetricSum(1 * 0x1p80 - 3 * 0x1p79, 4)));
+                "three", new MetricSum(-1 * 0x1p-30 + 2 * 0x1p-29 + 3 * 0x1p-28, 6, 6),
+                "twoAndOne", new MetricSum(1 * 0x1p80 - 3 * 0x1p79, 4, 4)));
     assertThat(MetricsWithServers.senders(sites))
         .containsExactly(
             new MetricSenders("three", List.of(0, 1, 2)),
             new MetricSenders("twoAndOne", List.of(0, 2, 4)));
+  }
+
+  @Test
+  void hiddenWeightsAndRowsAreSummedWithTheValues() throws IOException {
+    assertThat(MetricsBetweenSites.open(sent("hidden weights")))
+        .containsEntry(PooledCount.ROWS, new MetricSum(0, 2_000_000_032L, 0))
+        .containsEntry("loss", new MetricSum(-2e9 * 0x1p53, 2_000_000_032L, 2 + 30 + 4095))
+        .containsEntry("equal", new MetricSum(-6, 3, 12));
   }
 
   @Test

@@ -7,10 +7,12 @@ import anabranch.protocol.Bytes;
 import anabranch.protocol.codec.TransformCode;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.ClientCheckIn;
+import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.MaskKey;
 import anabranch.protocol.message.MaskedMetrics;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PooledCount;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.ProtocolVersion;
 import anabranch.protocol.message.RoundOutcome;
@@ -20,6 +22,7 @@ import anabranch.protocol.message.Ticket;
 import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.Tickets;
+import anabranch.udf.message.Order;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.testkit.ControlPlane;
@@ -46,6 +49,7 @@ class MasksBetweenSitesTest {
 
   private ControlPlane plane;
   private long offset = 1000;
+  private String agent = "";
 
   private static PolicyBuilder three() {
     return PolicyBuilder.policy().cohort(3).quorum(3).minAvailable(3);
@@ -132,6 +136,95 @@ class MasksBetweenSitesTest {
     assertThat(report.metrics()).isEqualTo(Map.of("loss", (2 * 0.5 + 30 * 0.25 + 968 * 4) / 1000));
     assertThat(report.contributions()).allMatch(site -> site.metrics().isEmpty());
     assertThat(report.note()).contains("masked values of one, two,");
+  }
+
+  @Test
+  void hiddenCountsArePooledBeforeTheFirstRoundAndWeighItsSteps() throws IOException {
+    Plan count = openWithHiddenCounts();
+    assertThat(PooledCount.isAsked(count)).isTrue();
+    sendAll("twelve rows", Map.of());
+    plane.restart(Duration.ofSeconds(5));
+
+    Plan first = plane.plan();
+    assertThat(List.of(first.round(), first.seed())).containsExactly(1L, count.seed());
+    assertThat(first.protection().totalWeight()).isEqualTo(12);
+    assertThat(plane.reports()).isEmpty();
+    sendAll("nine rows", Map.of(), ALL);
+
+    RoundReport report = plane.lastReport();
+    assertThat(report.metrics()).isEqualTo(Map.of("samples", 9.0, "loss", 2.0));
+    assertThat(report.contributions()).hasSize(3).allMatch(site -> site.weight() == 0);
+    assertThat(plane.output.orders)
+        .filteredOn(Order.Step.class::isInstance)
+        .isNotEmpty()
+        .allMatch(step -> ((Order.Step) step).weight() == 9);
+    assertThat(PooledCount.total(plane.plan())).isEqualTo(12);
+  }
+
+  @Test
+  void sitesThatHaveGrownAreCountedAgain() throws IOException {
+    openWithHiddenCounts();
+    sendAll("nine rows", Map.of());
+    sendAll("twelve rows", Map.of(), ALL);
+
+    assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.ABANDONED);
+    assertThat(plane.lastReport().modelVersion()).isZero();
+    plane.pass(Duration.ofSeconds(30));
+    assertThat(PooledCount.isAsked(plane.plan())).isTrue();
+  }
+
+  @Test
+  void countWithAWrongMaskFailsItsRound() throws IOException {
+    openWithHiddenCounts();
+    Map<String, MaskedMetricVectors> cases = MaskedMetricVectors.read();
+    for (int site = 0; site < SITES.size(); site++) {
+      MaskedMetrics sent = cases.get("nine rows").sites().get(site / 2);
+      send(SITES.get(site), digest(), Map.of(), sent, 1);
+    }
+    assertThat(plane.lastReport().outcome()).isEqualTo(RoundOutcome.NOT_OPENED);
+  }
+
+  @Test
+  void maskedMetricNeedsFiveRowsOrAsManyAsASiteAsksFor() throws IOException {
+    openWithHiddenCounts();
+    sendAll("twelve rows", Map.of());
+    sendAll("twelve rows", Map.of(), ALL);
+    assertThat(plane.lastReport().metrics()).containsOnlyKeys("samples", "loss", "ofFive");
+    assertThat(plane.lastReport().note()).contains("values of ofFour,", "fewer than 5 rows");
+
+    sendAll("twelve rows", Map.of(PooledCount.MIN_ROWS, 6.0), ALL);
+    assertThat(plane.lastReport().metrics()).containsOnlyKeys("samples", "loss");
+  }
+
+  @Test
+  void firstRoundOnASlowLinkNamesThePresetForMasks() throws IOException {
+    openWithHiddenCounts();
+    sendAll("nine rows", Map.of());
+    plane.pass(Duration.ofSeconds(40));
+    sendAll("nine rows", Map.of(Lossless.DOWNLOAD_RATE, Float.BYTES * MODEL.size() / 16.0), ALL);
+
+    assertThat(plane.lastReport().note())
+        .contains("encoding.preset: shared-grid would save about 30 of its 40 s");
+  }
+
+  private Plan openWithHiddenCounts() {
+    Protection wide = new Protection(Protection.Kind.MASKED, "ab".repeat(32), null, 0, 0, 0);
+    PrivacyPolicy privacy = new PrivacyPolicy(wide, "job.key", Duration.ofMinutes(1), false);
+    plane =
+        ControlPlane.loaded(MODEL, ReleasedCoordinatorStateTest.released(three(), privacy, null));
+    agent = " features=hidden-count";
+    SITES.forEach(site -> checkIn(site, 1, 0));
+    plane.visible();
+    return plane.plan();
+  }
+
+  /** The first site also sends the open metrics. */
+  private void sendAll(String vectors, Map<String, Double> open, int... segments)
+      throws IOException {
+    List<MaskedMetrics> sent = MaskedMetricVectors.read().get(vectors).sites();
+    for (int site = 0; site < SITES.size(); site++) {
+      send(SITES.get(site), digest(), site == 0 ? open : Map.of(), sent.get(site), 1, segments);
+    }
   }
 
   @Test
@@ -382,7 +475,7 @@ class MasksBetweenSitesTest {
                 ClientCheckIn.Status.READY,
                 1,
                 0,
-                "",
+                agent,
                 new MaskKey(Bytes.of(bytes), Bytes.EMPTY, blockedPlan),
                 ProtocolVersion.CURRENT)));
   }
@@ -414,6 +507,8 @@ class MasksBetweenSitesTest {
       MaskedMetrics masked,
       int parts,
       int... segments) {
+    int bytes =
+        Float.BYTES * IntStream.of(segments).map(at -> MODEL.segments().get(at).length()).sum();
     plane.receive(
         new RecordHeader.Update(
             UpdateBuilder.id(offset++),
@@ -429,8 +524,8 @@ class MasksBetweenSitesTest {
             segments,
             null,
             new TransformCode.Plain(),
-            0,
-            0,
+            bytes,
+            bytes,
             new float[0],
             0,
             0,

@@ -283,7 +283,7 @@ final class SiteDirectory {
         .forEach(contribution -> {
           Site site = seen(contribution.clientId(), earliest);
           site.rounds++;
-          site.shares += trained ? contribution.weight() / total : 0;
+          site.shares += trained && total > 0 ? contribution.weight() / total : 0;
           site.problem = null;
         });
   }

@@ -127,7 +127,7 @@ function learning() {
   // Sites differ in how hard their samples are, so only those count that tell both.
   const gain = rounds.flatMap(round => {
     const both = round.contributions.filter(c => has(c, key) && has(c, alone));
-    const mean = d3.sum(both, c => c.weight * (c.metrics[key] - c.metrics[alone])) / d3.sum(both, c => c.weight);
+    const mean = d3.sum(both, c => (c.weight || 1) * (c.metrics[key] - c.metrics[alone])) / d3.sum(both, c => c.weight || 1);
     return both.length ? [[version(round), round.metrics[key] - Math.max(0, mean), round.metrics[key]]] : [];
   });
   const partial = [...new Set(rounds.filter(round => round.plan?.partialNetwork).map(round => round.stage))];
@@ -187,7 +187,7 @@ function drawLedger(total) {
 function receipts(round) {
   const counted = round.contributions.map(c => c.clientId);
   return [round.advice, noteOf(round),
-    ...round.contributions.map(c => `${c.clientId}: aggregated, weight ${count(c.weight)}, ${bytes(c.payloadBytes)}`),
+    ...round.contributions.map(c => `${c.clientId}: aggregated, ${c.weight ? `weight ${count(c.weight)}, ` : ""}${bytes(c.payloadBytes)}`),
     ...round.deliveries
       ? groupsOf(round.deliveries, "missing").filter(group => group.key !== "delivered" || !round.counted)
         .map(group => `${group.title}: ${group.names}`)

@@ -26,11 +26,16 @@ import java.util.function.Supplier;
  * lost count.
  */
 final class MethodEpoch implements RoundFeature, StateSection {
+  private final MetricPooling metrics;
 
   private final Map<String, Long> weights = new TreeMap<>();
   private String settings = "";
   private long step;
   private String configured;
+
+  MethodEpoch(MetricPooling metrics) {
+    this.metrics = metrics;
+  }
 
   @Override
   public void connect(FeatureSettings features) {
@@ -93,12 +98,14 @@ final class MethodEpoch implements RoundFeature, StateSection {
       return "";
     }
     long planned = MethodTerms.of(round.plan().training()).step();
+    // Of masked weights, the job can only see whether their total has changed.
+    Optional<Long> pooled = metrics.weight(round);
     Map<String, Long> inStep = new TreeMap<>();
     round
         .completeByClient()
         .forEach((client, update) -> {
           if (planned == 0 || update.metrics().getOrDefault(MethodTerms.STEP, 0.0) == planned) {
-            inStep.put(client, update.weight());
+            inStep.put(client, pooled.orElse(update.weight()));
           }
         });
     if (planned == 0 || planned == step && inStep.equals(weights)) {

@@ -19,6 +19,7 @@ public final class RoundFeatures implements RoundFeature {
   private final SecureAggregation masking;
   private final MasksBetweenSites betweenSites;
   private final MetricPooling metrics;
+  private final CountPooling counts;
   private final UpdateSelection selection;
   private final DifferentialPrivacy privacy;
   private final Averaging averaging;
@@ -27,7 +28,7 @@ public final class RoundFeatures implements RoundFeature {
   private final SchemaDigests schemas;
   private final SchemaConflicts conflicts;
   private final SlowLinks links;
-  private final MethodEpoch epoch = new MethodEpoch();
+  private final MethodEpoch epoch;
   private final List<DeferringFeature> deferring;
   private final List<RoundFeature> all;
 
@@ -35,6 +36,7 @@ public final class RoundFeatures implements RoundFeature {
     masking = sections.add(new SecureAggregation(context));
     betweenSites = sections.add(new MasksBetweenSites(context));
     metrics = sections.add(new MetricPooling(context, masking));
+    counts = sections.add(new CountPooling(metrics));
     selection = sections.add(new UpdateSelection(context));
     privacy =
         new DifferentialPrivacy(
@@ -45,6 +47,7 @@ public final class RoundFeatures implements RoundFeature {
     schemas = sections.add(new SchemaDigests(context.notices()));
     conflicts = new SchemaConflicts(schemas, context);
     links = new SlowLinks(context);
+    epoch = new MethodEpoch(metrics);
     deferring = List.of(selection, masking);
     // A weighting needs the selected weights, and an epoch may advance only if nothing fails later.
     all =
@@ -52,6 +55,7 @@ public final class RoundFeatures implements RoundFeature {
             masking,
             selection,
             conflicts,
+            counts,
             new Weighting(context.notices()),
             sections.add(new Innovations(context)),
             sections.add(epoch),
@@ -96,6 +100,11 @@ public final class RoundFeatures implements RoundFeature {
   @Internal
   public MetricPooling metrics() {
     return metrics;
+  }
+
+  @Internal
+  public CountPooling counts() {
+    return counts;
   }
 
   public UpdateSelection selection() {

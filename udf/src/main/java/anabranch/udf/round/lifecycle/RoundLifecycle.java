@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.lifecycle;
 
+import anabranch.protocol.Internal;
 import anabranch.protocol.message.Announcement;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.RoundReceipts;
@@ -136,6 +137,14 @@ public final class RoundLifecycle implements StateSection {
     closed.add(open.plan().planId(), open.plan().round(), byQuota);
     lastPlanId = open.plan().planId();
     open = null;
+  }
+
+  /**
+   * Gives the number of a plan that has ended, and has only prepared its round, to the next one.
+   */
+  @Internal
+  public void reuseNumber() {
+    round--;
   }
 
   /** Enters a phase without an open round. */

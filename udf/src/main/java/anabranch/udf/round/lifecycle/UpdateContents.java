@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.round.lifecycle;
 
+import anabranch.protocol.message.PooledCount;
 import anabranch.protocol.message.UploadTerms;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
@@ -14,6 +15,9 @@ public record UpdateContents(ModelManifest manifest, TensorIndex index) {
 
   /** Why the update is refused; empty if it is not. */
   public Optional<String> problem(Submission update, RoundView round) {
+    if (PooledCount.isAsked(round.plan())) {
+      return Optional.empty();
+    }
     if (update.tensors() == null) {
       return update.covers(round.answers())
           ? Optional.empty()

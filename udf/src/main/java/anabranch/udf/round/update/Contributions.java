@@ -7,6 +7,7 @@ import anabranch.protocol.json.JsonRecords;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PooledCount;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.privacy.MetricSum;
 import anabranch.udf.similarity.SimilarityReport;
@@ -94,7 +95,9 @@ public record Contributions(
     }
     Map<String, Double> metrics =
         averages(each, heldOut == null ? Contribution::weight : heldOut.weights(each), masked);
-    metrics.keySet().removeAll(List.of(Lossless.DOWNLOAD_RATE, Lossless.UPLOAD_RATE));
+    metrics
+        .keySet()
+        .removeAll(List.of(Lossless.DOWNLOAD_RATE, Lossless.UPLOAD_RATE, PooledCount.MIN_ROWS));
     MeanNhsic nhsic = MeanNhsic.of(each, masked, plan.training().batchSize());
     nhsic.replaceIn(metrics);
     if (similarity) {
@@ -106,6 +109,20 @@ public record Contributions(
       }
     }
     return new Contributions(each, metrics, payloadBytes, denseBytes, nhsic, "").fitting();
+  }
+
+  /** For a round whose weights were masked. It states their total, and 0 for each of them. */
+  @Internal
+  public Contributions withPooledWeight(long weight) {
+    Map<String, Double> all = new TreeMap<>(metrics);
+    all.put(PooledCount.REPORTED, (double) weight);
+    return new Contributions(each, all, payloadBytes, denseBytes, nhsic, note).withoutWeights();
+  }
+
+  @Internal
+  public Contributions withoutWeights() {
+    List<Contribution> unweighted = each.stream().map(Contribution::withoutWeight).toList();
+    return new Contributions(unweighted, metrics, payloadBytes, denseBytes, nhsic, note);
   }
 
   /** The same with as much as there is room for. */
