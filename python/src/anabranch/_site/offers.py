@@ -78,6 +78,7 @@ class Offer:
     sites: those that the run has now, sorted; None while the server does not state them
     exposed: those whose totals follow from this run and an earlier one, as the run's other sites report
     shared: None if the run has a job of its own
+    counts_needed_by: the setting by which a masked training run shows each site's row count
     """
 
     id: int
@@ -101,6 +102,7 @@ class Offer:
     sites: list[str] | None = None
     exposed: Sequence[str] = ()
     shared: Shared | None = None
+    counts_needed_by: str = ""
 
     @property
     def approval(self) -> str:
@@ -182,7 +184,7 @@ def _offer(run: Document, group: Document | None) -> Offer:
         _matching(_NAME, run.get("submitter") or "operator"), _readers(run.get("readers")),
         _encoding(run.get("encoding")), scheme,
         None if run.get("sites") is None else _names(run["sites"]), _names(run.get("exposed") or []),
-        _shared(run["shared"]) if run.get("shared") else None)
+        _shared(run["shared"]) if run.get("shared") else None, printable(run.get("countsNeededBy") or ""))
 
 
 def _shared(fields: Document) -> Shared:

@@ -293,6 +293,8 @@ class Supervisor:
         keys = offer.group.floor() if offer.group and offer.protection == "masked" else {}
         if offer.task != TRAINING or disclosure.needs_approval:
             keys |= {"cohort": offer.sites, "needs_all": offer.task != TRAINING}
+        if offer.task == TRAINING:
+            keys |= {"hides_rows": disclosure.hides_rows, "min_pooled": config.min_pooled_cell}
         paths = {name: str(path) for name, path in data.items()}
         return WorkerConfig(
             task=offer.task, input=self._inputs.get(offer.input),

@@ -58,6 +58,7 @@ public record Inbox(
    * @param sites those that have not been left out; null if the inbox has no room for them yet
    * @param exposed the sites whose totals follow from this run and an earlier one without them
    * @param shared null if the run has a job of its own
+   * @param countsNeededBy the key by which masked training shows each site's row count, or null
    */
   public record Offer(
       int id,
@@ -80,7 +81,8 @@ public record Inbox(
       @JsonInclude(JsonInclude.Include.NON_NULL) String scheme,
       @JsonInclude(JsonInclude.Include.NON_NULL) List<String> sites,
       @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> exposed,
-      @JsonInclude(JsonInclude.Include.NON_NULL) Shared shared) {
+      @JsonInclude(JsonInclude.Include.NON_NULL) Shared shared,
+      @JsonInclude(JsonInclude.Include.NON_NULL) String countsNeededBy) {
 
     static Offer of(
         Run run,
@@ -112,7 +114,8 @@ public record Inbox(
           fixed.masksBetweenSites() ? fixed.effective().get(RunDefinition.SCHEME) : null,
           sites,
           exposed,
-          shared);
+          shared,
+          RowCounts.neededBy(fixed));
     }
   }
 
