@@ -295,8 +295,9 @@ def test_hidden_weights_give_fedavg_of_weights_and_buffers(preset: str, toleranc
     with mock.patch("anabranch._training.client.client.Protector", standing):
         results = anabranch.simulate(
             model, fit, [(torch.zeros(count, 200),) for count in rows], rounds=rounds, quiet=True,
-            alone=False, settings={"protection.kind": "masked", "protection.scheme": "between-sites",
-                                   "encoding.preset": preset})
+            samples=rows, test=lambda _: 0.0, alone=False,
+            settings={"protection.kind": "masked", "protection.scheme": "between-sites",
+                      "encoding.preset": preset})
     trained = next(iter(results.values())).model
     expected = rounds * np.average(list(changes.values()), axis=0, weights=used)
     error = np.linalg.norm(trained[0].weight.detach().numpy() - expected) / np.linalg.norm(expected)
