@@ -37,6 +37,7 @@ nav:
       - From raw files to a paper: docs/paper.md
       - Descriptive statistics: docs/statistics.md
       - Regression, survival and trees: docs/analyses.md
+      - Studies: docs/studies.md
       - Weights and treatment effects: docs/treatment-effects.md
       - Cohorts and derived columns: docs/cohorts.md
       - The disclosure rule: docs/disclosure.md
