@@ -174,6 +174,14 @@ def test_a_site_states_its_minimum_and_masks_what_rests_on_fewer_rows_despite_co
     assert weights(parts) == {"loss": 0, "heldOutAuc": -1}
 
 
+def test_the_stated_minimum_fits_beside_as_many_metrics_as_an_update_holds(sites: Any) -> None:
+    sites[0].min_pooled, sites[0].shows_own = 10, True
+    sites[0].restart()
+    with mock.patch.dict(METRICS, {f"class{number}": 1.0 for number in range(64)}, clear=True):
+        shown = sites[0].answer(plan_for(sites))[0]["metrics"]
+    assert len(shown) == 64 and "anabranch.min-rows" in shown
+
+
 def test_only_counts_and_times_leave_openly_also_when_the_round_is_reopened(sites: Any) -> None:
     first = plan_for(sites)
     before = sites[0].answer(first)

@@ -12,7 +12,7 @@ from anabranch._protocol.privacy._shared_floor import SharedFloor
 from anabranch._protocol.privacy.masked_metrics import Term
 from anabranch._protocol.wire.features import PREFIX
 from anabranch._protocol.wire.records import Fields
-from anabranch._protocol.wire.reported import MAX_METRICS
+from anabranch._protocol.wire.reported import MAX_METRICS, limited
 
 COUNTS = "steps", "samples", HELD_OUT_ROWS  # a site that hides its rows does not send these
 # These are never masked. They count rows, steps and time, or report a state of the protocol.
@@ -57,7 +57,7 @@ def pooled(metrics: Mapping[str, float], plan: Fields, samples: int, floor: Shar
         else:
             warn(f"metric {name!r} is dropped: its value is too large for a masked sum")
     if terms and floor.min_pooled:
-        shown[MIN_ROWS] = float(floor.min_pooled)
+        shown = limited({MIN_ROWS: float(floor.min_pooled), **shown}, 0, warn)
     return PooledMetrics(shown, terms)
 
 
