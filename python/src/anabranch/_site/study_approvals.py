@@ -39,7 +39,7 @@ def approval_of(folder: SiteFolder, offer: Offer) -> Document | None:
     return documents.read(file) if exists(file := _file(folder, offer)) else None
 
 
-def _all(folder: SiteFolder) -> dict[pathlib.Path, Document]:
+def approvals(folder: SiteFolder) -> dict[pathlib.Path, Document]:
     return {file: documents.read(file) for file in sorted((folder.path / FOLDER).glob("*.json"))}
 
 
@@ -51,7 +51,7 @@ def withdraw(folder: SiteFolder, run: str) -> bool:
     record = answered.file_of(folder, run)
     asked = {(each["input"], each["submitter"])
              for each in (documents.read(record)["entries"] if exists(record) else ())}
-    files = [file for file, each in _all(folder).items()
+    files = [file for file, each in approvals(folder).items()
              if each["run"] == run or (each["input"], each["submitter"]) in asked]
     for file in files:
         delete(file)
@@ -66,5 +66,5 @@ def amended(folder: SiteFolder, offer: Offer, study: Document) -> Document | Non
                 len({each["name"] for each in earlier} & {each["name"] for each in study["analyses"]}),
                 int(approval["run"].partition("-")[0]))
 
-    own = [each for each in _all(folder).values() if each["submitter"] == offer.submitter]
+    own = [each for each in approvals(folder).values() if each["submitter"] == offer.submitter]
     return max((each for each in own if likeness(each)[1]), key=likeness, default=None)
