@@ -56,6 +56,7 @@ def check(page, study, pictures):
     run = study.runs.submit_analysis(STUDY)
     expect(page.locator("#pending article").first).to_be_visible()  # without a refresh
     expect(card("run")).to_contain_text("its sites are east, north, west")
+    expect(card("run")).to_contain_text("the analysis baseline")
     fingerprint = card("keys").locator("pre").inner_text()
     study.until(lambda: fingerprint in study.command("north", "site", "review"))
     picture("pending")

@@ -15,10 +15,11 @@ from site_service import Service, until
 from test_consent import asked  # noqa: F401
 from test_site_permissions import FIXTURES, hospital, supervised  # noqa: F401
 from test_site_rules import query
+from test_study_approvals import ASKS, study
 
 from anabranch._base import documents
 from anabranch._commands.site_page.server import PageServer
-from anabranch._site import notifications, stewards
+from anabranch._site import notifications, stewards, study_approvals
 from anabranch._site.gate import RUNNING
 from anabranch._site.pending import pending
 from anabranch._training.client.sent_log import SentLog
@@ -208,3 +209,15 @@ def test_a_running_site_serves_the_page_that_site_yaml_asks_for(tmp_path):
             request(ports(3)[0], "/")
     finally:
         service.close()
+
+
+def test_a_steward_withdraws_the_approval_of_a_study_that_has_ended(page):
+    page.site.configure(ASKS)
+    page.site.ask("ab", "analysis", study())
+    assert "also holds if this study is repeated" in page.content.text
+    assert page("/approve", {"value": page.pending[0]})[0] == 200 and page.site.status == RUNNING
+    run = page.site.folder.run(page.site.folder.offers()[0])
+    documents.write(run / "finished.json", {"result": "the study is complete"})
+    assert run.name in page.content.values and page("/decline", {"value": run.name})[0] == 200
+    assert not study_approvals.approvals(page.site.folder)
+    assert f"{STEWARD} study approval withdrawn run 1" in Parsed(page("/report")[1]).text

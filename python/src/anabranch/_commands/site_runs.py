@@ -8,7 +8,7 @@ import warnings
 
 from anabranch._base.printable import printable
 from anabranch._commands.output import byte_count
-from anabranch._site import decisions, pruning, status_file, study_approvals
+from anabranch._site import decisions, pruning, status_file
 from anabranch._site.past_runs import all_runs, run_named, size_of
 from anabranch._site.site_folder import SiteFolder
 from anabranch.errors import AnabranchError, AnabranchWarning
@@ -34,7 +34,7 @@ def decline(folder: SiteFolder, name: str, reason: str, undo: bool) -> None:
         print(f"run {run.name} is no longer declined. If that has suspended it, its researcher or the "
               "operator must resume it")
         return
-    if is_withdrawn := study_approvals.withdraw(folder, run.folder.name):
+    if is_withdrawn := decisions.withdraw_study(folder, run.folder.name):
         print(f"later runs of the study of run {run.name} need a new approval")
     if not run.is_open or run.is_complete:
         if is_withdrawn:

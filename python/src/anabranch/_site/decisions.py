@@ -10,6 +10,7 @@ import contextlib
 import warnings
 
 from anabranch._base import documents
+from anabranch._site import study_approvals
 from anabranch._site.site_folder import SiteFolder
 from anabranch._training.client.sent_log import SentLog
 from anabranch.errors import AnabranchError, AnabranchWarning
@@ -32,6 +33,13 @@ def decide(folder: SiteFolder, code: str, approved: bool) -> None:
 def decline(folder: SiteFolder, run: str, reason: str) -> None:
     folder.decline(run, reason)
     _log_withdrawal(folder, decision="declined", run=run, reason=reason)
+
+
+def withdraw_study(folder: SiteFolder, run: str) -> bool:
+    """Returns whether the run's study had an approval."""
+    if was_approved := study_approvals.withdraw(folder, run):
+        _log_withdrawal(folder, decision="study approval withdrawn", run=run)
+    return was_approved
 
 
 def undo_decline(folder: SiteFolder, run: str) -> None:

@@ -12,7 +12,8 @@ from anabranch._commands.site_page import record
 from anabranch._commands.site_page.markup import Content, section, sentences, table, tag
 from anabranch._commands.site_runs import MAX_REASON
 from anabranch._commands.site_status import status_of
-from anabranch._site import review
+from anabranch._questions.studies.stored import is_study
+from anabranch._site import review, study_approvals
 from anabranch._site.offers import Offer
 from anabranch._site.past_runs import all_runs
 from anabranch._site.pending import CODE, KEYS, Pending
@@ -38,7 +39,7 @@ def content(config: SiteConfig, folder: SiteFolder, waiting: Sequence[Pending]) 
                                               else "")
             + (f": {link['detail']}" if link["detail"] else "."),
             f"Its state takes {byte_count(disk['bytes'])}, and {byte_count(disk['free_bytes'])} are free."]),
-            *_open_runs(config, folder)),
+            *_open_runs(config, folder), *_studies(folder)),
         section("code", "Apps", table(["App", "SHA-256", "Decision", ""], _apps(status, folder), ""), tag(
             "details", tag("summary", "Decide on code by its SHA-256"),
             *(_form(action, None, action.capitalize(), tag("label", "SHA-256", tag(
@@ -68,6 +69,10 @@ def _card(decision: Pending, config: SiteConfig, folder: SiteFolder) -> Iterator
     for offer in decision.offers:
         yield from _summary(offer, config, folder)
     if decision.kind != CODE:
+        offer = decision.offers[0]
+        if offer.input and is_study(folder.input(offer.input)):
+            yield tag("p", "The approval also holds if this study is repeated on changed data.",
+                      class_="note")
         yield _form("approve", decision.id, "Approve", _promise("I have read what this run asks"))
     elif archive := folder.archive(decision.id):
         approved = review.baseline(decision.offers[0], config, folder)
@@ -99,6 +104,13 @@ def _open_runs(config: SiteConfig, folder: SiteFolder) -> Iterator[Element]:
                       *_summary(offers[run.folder], config, folder) if run.folder in offers else (),
                       _form("undo", run.name, "Take part after all") if run.state == "declined"
                       else _decline(run.name))
+
+
+def _studies(folder: SiteFolder) -> Iterator[Element]:
+    for each in study_approvals.approvals(folder).values():
+        yield tag("details", tag("summary", f"The study of run {each['run'].partition('-')[0]}, by "
+                                            f"{each['submitter']}: approved, also for repetitions"),
+                  _form("decline", each["run"], "Withdraw the approval"))
 
 
 def _apps(status: Document, folder: SiteFolder) -> Iterator[list[Content]]:
