@@ -29,6 +29,7 @@ PROTECTIONS = "plain", "masked"
 SECTIONS = "analyses", "data", "derive", "privacy", "statistics", "tables", "where"
 OPT_INS = "analyses", "statistics", "privacy.metrics"  # empty ones permit nothing, unlike absent ones
 WHOLE = "a whole number from 1"
+ANY_PORT: int | None = 0
 
 
 @dataclasses.dataclass(frozen=True)
@@ -91,7 +92,7 @@ class SiteConfig:
         launch = keys.many("launch", shell_words.split)
         metrics, noise = keys.many("privacy.metrics", _names), keys.word("privacy.noise", NOISES)
         researchers = [name.strip() for name in keys.many("researchers", re.compile(r"[^\s,]+").findall)]
-        page: int | None = keys.one("page", _port, "a port number, true or false", 0)
+        page = keys.one("page", _port, "a port number, true or false", ANY_PORT)
         state, queries = keys.path("state", "site-state"), keys.take_queries()
         data = {key.removeprefix("data."): keys.path(key, "") for key in keys.starting_with("data.")}
         data |= {name: snapshot_of(query, state) for name, query in queries.items()}
@@ -265,7 +266,7 @@ def _size(text: str) -> int:
 
 
 def _port(text: str) -> int | None:
-    words = {"true": 0, "yes": 0, "false": None, "no": None}
+    words = {"true": ANY_PORT, "yes": ANY_PORT, "false": None, "no": None}
     if text.lower() in words:
         return words[text.lower()]
     _between(0, 2**16)(text)
