@@ -40,6 +40,7 @@ nav:
       - Studies: docs/studies.md
       - Weights and treatment effects: docs/treatment-effects.md
       - Cohorts and derived columns: docs/cohorts.md
+      - The R package: docs/r.md
       - The disclosure rule: docs/disclosure.md
       - Working from your own machine: docs/researchers.md
   - For machine-learning researchers:
