@@ -16,6 +16,7 @@ from tiers import size
 
 from anabranch import AnabranchError
 from anabranch._base.shareable import RefusalError
+from anabranch._questions.analyses import penalized
 from anabranch._questions.analyses.reports import analysis_of
 from anabranch._questions.disclosure import cohort
 from anabranch._questions.disclosure.limits import Limits
@@ -251,6 +252,20 @@ class Study:
             assert row["draws"] == 1 or len(gaps) >= self.least
         assert "imputed" in result._document or not len(gaps)
 
+    def validated(self, where, criterion):
+        places, folds_of = [], penalized.folds_of
+
+        def noting(rows, count):
+            places.append(found := folds_of(rows, count))
+            return found
+
+        with mock.patch.object(penalized, "folds_of", noting):
+            _, used = self.analysis({"kind": "glm", "family": "gaussian", "outcome": "cost",
+                                     "terms": ["age", "sex"],
+                                     "penalty": {"l1_ratio": 1}}, where, criterion, ["sex"])
+        for _, rows in used.groupby([np.concatenate(places), "sex"]):
+            self.counted("category in a fold", len(rows), rows)
+
     def cox(self, where, criterion):
         result, used = self.analysis({"kind": "cox", "time": "days", "event": "died", "terms": ["lab"]},
                                      where,
@@ -283,7 +298,7 @@ class Study:
 def test_every_number_is_exact_and_rests_on_enough_rows_alone_and_as_a_difference(tmp_path, seed):
     study, answered = Study(tmp_path, seed), 0
     kinds = [study.statistics, study.table_one, study.curves, study.regression, study.cox, study.trees,
-             study.weighted_table, study.balance, study.imputed]
+             study.weighted_table, study.balance, study.imputed, study.validated]
     for index in study.random.permutation(2 * len(kinds)):
         try:
             kinds[index % len(kinds)](*CRITERIA[study.random.integers(len(CRITERIA))])

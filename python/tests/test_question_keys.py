@@ -23,6 +23,8 @@ QUESTIONS = [
     ({"kind": "glm", "family": "binomial", "outcome": "y", "terms": ["t"], "marginal": "t",
       "missing": {"impute": 5},
       "weights": {"propensity": {"treatment": "t", "terms": ["a:b", "@site"], "trim": 0.1}}}, "ytab"),
+    ({"kind": "glm", "family": "binomial", "outcome": "y", "terms": ["a"], "penalty": {"l1_ratio": 1}}, "ya"),
+    ({"kind": "glm", "family": "binomial", "outcome": "y", "terms": ["a"], "random": "@site"}, "ya"),
     ({"kind": "app", "columns": ["a"]}, "a")]
 
 

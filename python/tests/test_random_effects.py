@@ -72,7 +72,7 @@ def test_the_meta_analysis_is_that_of_metafor():
 
 @pytest.mark.parametrize(("given", "message"), [
     (MIXED | {"random": "ward"}, "random is 'ward', but must be one of @site"),
-    (MIXED | {"terms": ["lab", "@site"]}, "does not work with @site in a term"),
+    (MIXED | {"terms": ["lab", "@site"]}, "random does not work with @site in a term"),
     (MIXED | {"missing": {"impute": 5}}, "does not work with missing"),
     (MIXED | {"errors": "robust"}, "does not work with robust errors"),
     (BY_SITE | {"terms": ["treated", "@site"]}, "meta_analysis needs effects by site")])

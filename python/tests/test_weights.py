@@ -229,6 +229,7 @@ def test_weighted_curves_are_exact_without_limits_and_close_with_them():
             assert 0.95 < (near["high"] - near["low"]) / (row.high - row.low) < 1.25
 
 
+@pytest.mark.slow
 def test_the_test_of_weighted_curves_is_the_robust_score_test():
     sites = tables(8)
     reference = Reference(sites)

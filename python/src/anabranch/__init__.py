@@ -16,7 +16,7 @@ from anabranch.errors import AnabranchError, AnabranchWarning
 # Every command and worker imports this module, and most need few of these names.
 lazy from anabranch import methods as methods
 lazy from anabranch._questions.analyses.results import (
-    AnalysisResult, BoostingResult, RegressionResult, SurvivalResult)
+    AnalysisResult, BoostingResult, PenalizedResult, RegressionResult, SurvivalResult)
 lazy from anabranch._questions.studies.results import StudyResult
 lazy from anabranch._simulation.analyses import simulate_analysis
 lazy from anabranch._simulation.statistics import simulate_statistics
@@ -37,10 +37,10 @@ lazy from anabranch.publish import publish
 lazy from anabranch.simulate import simulate
 
 __all__ = ["AnabranchError", "AnabranchWarning", "AnalysisResult", "Ask", "BoostingResult", "ClientMethod",
-           "ExportedRun", "Invitation", "MethodRound", "ModelVersion", "PrivacyFloor", "RegressionResult",
-           "Result", "Run", "Runs", "StudyResult", "SurvivalResult", "dp_sgd", "export_adapter", "follow",
-           "join", "load_export", "publish", "read_table", "replay_analysis", "simulate", "simulate_analysis",
-           "simulate_statistics"]
+           "ExportedRun", "Invitation", "MethodRound", "ModelVersion", "PenalizedResult", "PrivacyFloor",
+           "RegressionResult", "Result", "Run", "Runs", "StudyResult", "SurvivalResult", "dp_sgd",
+           "export_adapter", "follow", "join", "load_export", "publish", "read_table", "replay_analysis",
+           "simulate", "simulate_analysis", "simulate_statistics"]
 
 
 class _Package(_types.ModuleType):

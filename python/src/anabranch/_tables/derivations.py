@@ -96,13 +96,14 @@ class Derivation:
 
     def _of_gaps(self, given: Array) -> Array:
         if self.function == KNOWN:
-            return np.where(np.isinf(given[0]), np.inf, ~np.isnan(given[0]))
+            return np.asarray(np.where(np.isinf(given[0]), np.inf, ~np.isnan(given[0])))
         dates = given[:len(self.fields[EARLIEST])]
         first = np.fmin.reduce(dates)
         if not self.labels:
             return np.asarray(first - given[-1])
         # The last contact, which comes first in the list, often has the date of the event.
-        return np.where(np.isnan(first), np.nan, len(dates) - 1 - (dates == first)[::-1].argmax(axis=0))
+        last = len(dates) - 1 - (dates == first)[::-1].argmax(axis=0)
+        return np.asarray(np.where(np.isnan(first), np.nan, last))
 
     def _errors(self, sizes: Array, inputs: Sequence[Computed]) -> Any:
         """What the errors of the inputs, and the rounding of each operation, can change in the result."""

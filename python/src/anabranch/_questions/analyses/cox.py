@@ -11,7 +11,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import strata
+from anabranch._questions.analyses import penalized, strata
 from anabranch._questions.analyses.curve_statistics import LARGE_SHARE
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, regressors
@@ -44,6 +44,7 @@ def memory(analysis: Analysis) -> Memory:
     width = size + strata.count_of(analysis)  # in the check of the design
     copies = 6 + sum(more for key,
                      more in (("strata", 1), ("entry", 2), ("errors", 5)) if key in analysis.options)
+    copies += 2 * analysis.folds
     return Memory(8 * (2 * len(analysis.columns) + copies * size + 20), 400 * width**2 + 2000 * shared)
 
 
@@ -56,13 +57,29 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     if entry := analysis.options.get("entry"):
         whole = whole._replace(responses=[*whole.responses, column_of(entry, rows[entry])])
     groups = own.at_risk()
-    yield from design.count({analysis["event"]: events}, [whole, View(
-        [*design.terms, *own.indicators()], [], np.sort(np.concatenate(groups)), within_sites=True)])
+    responses, views = {analysis["event"]: events}, [whole, View(
+        [*design.terms, *own.indicators()], [], np.sort(np.concatenate(groups)), within_sites=True)]
+    yield from design.count(responses, views)
+    folds = yield from penalized.require_folds(analysis.folds, rows,
+                                               functools.partial(design.require_part, responses, views))
     require_many_clusters(analysis, design.clusters, len(design.names))
     (total,), = yield Request("the number of events", [counts([events.sum()])])
     require_events(analysis, int(total))
     yield from design.standardize({}, None if own.weights is None else own.weights.__getitem__, groups)
+    if "penalty" in analysis.options:
+        return (yield from _penalized(analysis, design, rows, folds)) | {"events": int(total)}
     return (yield from with_tests(design, own, *(yield from fit_strata(analysis, design, own, int(total)))))
+
+
+def _penalized(analysis: Analysis, design: Design, rows: Rows, folds: list[Array]) -> Program[Document]:
+    def terms_of(flags: Array | None) -> penalized.Terms:
+        part = rows if flags is None else Rows({name: each[flags] for name, each in rows.columns.items()})
+        (own := strata.Strata(analysis, part, *follow_up(analysis, part))).begin(design)
+        return own.terms
+
+    beta, found = yield from penalized.fit(analysis["penalty"], design, terms_of, folds,
+                                           np.zeros(len(design.names)))
+    return found | {"names": design.names, "params": (beta / design.deviations).tolist(), "nobs": design.rows}
 
 
 def fit_strata(analysis: Analysis, design: Design, own: strata.Strata, events: int

@@ -25,7 +25,11 @@ GLM, COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, APP = KINDS = (
     "glm", "cox", "kaplan-meier", "boosting", "table1", "app")
 SHARED_COX, EVALUATION = "cox-shared", "evaluation"
 PERMISSIONS = GLM, COX, SHARED_COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, EVALUATION  # that a site opts in to
-FAMILIES = "binomial", "poisson", "gaussian", "gamma"
+NEGATIVE_BINOMIAL = "negative-binomial"
+# The first is the default. With each, the likelihood has only one maximum.
+LINKS = {"binomial": ("logit", "probit", "cloglog", "log", "identity"), "poisson": ("log", "identity"),
+         "gaussian": ("identity",), "gamma": ("log",), NEGATIVE_BINOMIAL: ("log",)}
+FAMILIES = tuple(LINKS)
 BINARY, MULTICLASS, REGRESSION = OBJECTIVES = "binary:logistic", "multi:softprob", "reg:squarederror"
 ATE, ATT, OVERLAP = ESTIMANDS = "ate", "att", "overlap"
 DEFAULT_DEPTH, DEFAULT_BINS = 4, 64
@@ -124,7 +128,16 @@ class Analysis:
         """Whether "@site" is a plain term of a GLM, so that each site can keep its intercept to itself."""
         others = [term for term in self.terms if term != (SITE,)]
         return (self.kind == GLM and self.version > 5 and 0 < len(others) < len(self.terms)
-                and not any(SITE in term for term in others))
+                and not any(SITE in term for term in others) and not self.has_bounded_link)
+
+    @property
+    def has_bounded_link(self) -> bool:
+        """Whether some coefficients give impossible means, such as a probability above 1."""
+        return self.options.get("link") in ("log", "identity")
+
+    @property
+    def folds(self) -> int:
+        return int(self.options.get("penalty", {}).get("folds", 0))
 
     @property
     def is_by_site(self) -> bool:
@@ -267,15 +280,19 @@ class Analysis:
             self._require_propensity(self.propensity["treatment"])
         if self.marginal:
             self._require_marginal(self.marginal)
-        self._require_site_models()
+        self._require_compatible()
 
-    def _require_site_models(self) -> None:
-        if "random" in self.options:
-            others = {"the gamma family": self["family"] == "gamma", f"{SITE} in a term": self.has_site,
-                      f"{self['errors']} errors": self["errors"] != "classical"}
-            for name in [*self.options.keys() & {"weights", "marginal", "missing"},
-                         *filter(others.get, others)]:
-                raise AnabranchError(f"a random intercept does not work with {name}: remove one of them")
+    def _require_compatible(self) -> None:
+        options = self.options
+        family, errors = options.get("family"), options.get("errors", "classical")
+        unusual = {"weights": "weights" in options, "marginal": self.marginal, "missing": self.imputations,
+                   f"{errors} errors": errors != "classical", f"{SITE} in a term": self.has_site,
+                   f"the {family} family": family in ("gamma", NEGATIVE_BINOMIAL), "link": "link" in options}
+        conflicts = {"random": unusual | {"penalty": "penalty" in options}, "penalty": unusual,
+                     "link": {"an offset": self.has_bounded_link and options.get("offset")}}
+        for key in filter(options.__contains__, conflicts):
+            for other in filter(conflicts[key].get, conflicts[key]):
+                raise AnabranchError(f"{key} does not work with {other}: remove one of them")
         if "meta_analysis" in self.options and (self.imputations or not any(
                 len(term) == 2 and SITE in term for term in self.terms)):
             raise AnabranchError(f"meta_analysis needs effects by site, from a term such as treated:{SITE}, "
@@ -433,6 +450,20 @@ def _missing(keys: Keys) -> Document:
     return _stated(missing=keys.take("missing", convert, None))
 
 
+def _penalty(keys: Keys) -> Document:
+    def convert(value: Any) -> Document:
+        if not isinstance(value, Mapping):
+            raise ValueError("a mapping such as {l1_ratio: 1} for the lasso, or {l1_ratio: 0, lambda: 0.1}")
+        own = Keys(value, "penalty", "penalty.")
+        found = {"l1_ratio": own.take("l1_ratio", number_in(0, 1))}
+        strength = own.take("lambda", number_in(1e-12, 1e12), None)
+        found |= {"lambda": strength} if strength else {"folds": own.take("folds", number_in(3, 10, True), 5)}
+        own.require_all_used("a penalty with lambda" if strength else "penalty")
+        return found
+
+    return _stated(penalty=keys.take("penalty", convert, None))
+
+
 def _meta_analysis(keys: Keys) -> Document:
     return _stated(meta_analysis=keys.take("meta_analysis", one_of(("true", "false")), None) == "true")
 
@@ -442,12 +473,15 @@ def _glm(keys: Keys) -> Document:
     errors, cluster = _errors(keys, "robust" if keys.given.get("weights") else "classical")
     if errors == "classical" and isinstance(keys.given.get("weights"), Mapping):
         raise AnabranchError("classical errors are wrong for propensity weights: remove errors")
-    return {"family": keys.take("family", one_of(FAMILIES)), "outcome": keys.take("outcome", as_name),
+    family = keys.take("family", one_of(FAMILIES))
+    link = keys.take("link", one_of(LINKS[family]), None)
+    return {"family": family, **_stated(link=link != LINKS[family][0] and link),
+            "outcome": keys.take("outcome", as_name),
             "terms": keys.take("terms", as_names), "offset": keys.take("offset", as_name, None),
             "errors": errors, "cluster": cluster, **_weights(keys),
             **_stated(marginal=keys.take("marginal", as_name, None),
                       random=keys.take("random", one_of((SITE,)), None)),
-            **_missing(keys), **_meta_analysis(keys)}
+            **_missing(keys), **_meta_analysis(keys), **_penalty(keys)}
 
 
 def _cox(keys: Keys) -> Document:
@@ -464,7 +498,7 @@ def _cox(keys: Keys) -> Document:
         raise AnabranchError("a weighted Cox model needs baseline: stratified, and no classical errors")
     more = _stated(strata=strata, entry=keys.take("entry", as_name, None),
                    errors=errors != "classical" and errors, cluster=cluster, **weights, **_missing(keys),
-                   **_meta_analysis(keys))
+                   **_meta_analysis(keys), **_penalty(keys))
     if more and options["baseline"] == "shared":
         raise AnabranchError(f"{min(more)} needs baseline: stratified")
     # Every stratum lies within one site, so "@site" adds nothing.

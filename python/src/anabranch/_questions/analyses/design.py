@@ -156,6 +156,17 @@ class Design:
         limits.require_clusters(self._cluster, self._cluster_rows, len(self.names) + 1, self.clusters)
         self.require_two_clusters()
 
+    def require_part(self, responses: Mapping[str, Array], views: Sequence[View],
+                     part: Array) -> Program[None]:
+        """Checks some of the rows, whose sums are sent too, like all of them. part: their indices"""
+        views = [view._replace(rows=np.intersect1d(view.rows, part)) for view in views]
+        for name, values in self.checked(responses):
+            self._limits.require_varied(name, values[part])
+        self._limits.require_own_design(*views)
+        yield from self._limits.require_columns((name, values[part])
+                                                for name, values in self.checked(responses))
+        yield from self.require_pooled(*views)
+
     def require_pooled(self, *views: View) -> Program[None]:
         for view in views:
             if view.within_sites:
@@ -237,6 +248,7 @@ class Design:
 
     def matrix(self, part: slice | Array, rows: Rows | None = None) -> Array:
         """The standardized regressors of some rows, after a column of ones. rows: in place of the site's"""
-        columns = [(each.values(rows or self._rows, part) - mean) / deviation for each, mean, deviation
+        columns = [(each.values(self._rows if rows is None else rows, part) - mean) / deviation
+                   for each, mean, deviation
                    in zip(self._regressors, self.means, self.deviations, strict=True)]
         return np.stack([np.ones(len(columns[0])), *columns]).T

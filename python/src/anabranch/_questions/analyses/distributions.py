@@ -11,7 +11,7 @@ from anabranch.errors import AnabranchError
 LEAST_P = 1e-300  # a p-value that has underflowed is below this
 
 
-def _special() -> Any:
+def special() -> Any:
     """A site that only adds up sums is spared SciPy's memory."""
     return importlib.import_module("scipy.special")
 
@@ -19,20 +19,20 @@ def _special() -> Any:
 def two_sided(statistic: float, df: float | None = None) -> float:
     """The p-value of a t statistic, or without `df` of a z statistic."""
     low = -abs(statistic)
-    return 2 * float(_special().ndtr(low) if df is None else _special().stdtr(df, low))
+    return 2 * float(special().ndtr(low) if df is None else special().stdtr(df, low))
 
 
 def critical_value(alpha: float, df: float | None = None) -> float:
     """The statistic whose p-value is `alpha`."""
     if not 0 < alpha < 1:
         raise AnabranchError(f"alpha is {alpha}, but must be between 0 and 1")
-    return -float(_special().stdtrit(df, alpha / 2) if df else _special().ndtri(alpha / 2))
+    return -float(special().stdtrit(df, alpha / 2) if df else special().ndtri(alpha / 2))
 
 
 def f_tail(statistic: float, first: float, second: float) -> float:
     """The p-value of an F statistic with these degrees of freedom."""
-    return float(_special().fdtrc(first, second, max(statistic, 0)))
+    return float(special().fdtrc(first, second, max(statistic, 0)))
 
 
 def chi2_tail(statistic: float, df: int) -> float:
-    return 1.0 if statistic <= 0 else float(_special().chdtrc(df, statistic))
+    return 1.0 if statistic <= 0 else float(special().chdtrc(df, statistic))

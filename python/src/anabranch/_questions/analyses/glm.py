@@ -3,19 +3,20 @@
 
 from __future__ import annotations
 
-import decimal
+import copy
 import functools
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import marginal
+from anabranch._questions.analyses import marginal, penalized
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, Weights, regressors, scales
+from anabranch._questions.analyses.families import Family, Fit
 from anabranch._questions.analyses.fitted_rows import FittedRows, products
 from anabranch._questions.analyses.newton import (
     Evaluation,
@@ -38,50 +39,16 @@ PERFECT_FIT = 1e-12  # a dispersion below which only rounding errors are left
 FEWEST_CLUSTERS, FEWEST_FOR_T = 20, 6
 
 
-class Fit(NamedTuple):
-    """Of each row: its deviance, its squared Pearson residual, and two derivatives of its log-likelihood."""
-
-    deviance: Array
-    pearson: Array
-    score: Array
-    curvature: Array
-
-
-def _binomial(y: Array, eta: Array) -> Fit:
-    signed = (2 * y - 1) * eta
-    missed = np.exp(-np.logaddexp(0, signed))  # the probability of the other outcome
-    loss = np.logaddexp(0, -signed)
-    return Fit(2 * loss, np.exp(np.minimum(-signed, 40)), (2 * y - 1) * missed, missed * np.exp(-loss))
-
-
-def _poisson(y: Array, eta: Array) -> Fit:
-    mean = np.exp(eta)
-    deviance = 2 * (y * (np.log(np.where(y > 0, y, 1)) - eta) - y + mean)
-    return Fit(deviance, np.where(y > 0, np.square(y - mean) / mean, mean), y - mean, mean)
-
-
-def _gaussian(y: Array, eta: Array) -> Fit:
-    return Fit(np.square(y - eta), np.square(y - eta), y - eta, np.ones(len(y)))
-
-
-def _gamma(y: Array, eta: Array) -> Fit:
-    ratio = y * np.exp(-eta)
-    return Fit(2 * (ratio - 1 - np.log(ratio)), np.square(ratio - 1), ratio - 1, ratio)
-
-
-FAMILIES: dict[str, Callable[[Array, Array], Fit]] = {
-    "binomial": _binomial, "poisson": _poisson, "gaussian": _gaussian, "gamma": _gamma}
-
-
 def memory(analysis: Analysis) -> Memory:
-    return Memory(8 * (2 * len(analysis.columns) + 12 + 2 * ("weights" in analysis.options)),
-                  300 * len(regressors(analysis)) ** 2)
+    return Memory(8 * (2 * len(analysis.columns) + 12 + 2 * ("weights" in analysis.options) + analysis.folds),
+                  300 * (1 + analysis.folds) * len(regressors(analysis)) ** 2)
 
 
 def outcome_of(analysis: Analysis, rows: Rows) -> Array:
     name, family = analysis["outcome"], analysis["family"]
-    if family == "poisson":
-        rows.require(name, rows[name] >= 0, "0 or more for the Poisson family")
+    if Family.of(analysis).is_count:
+        rows.require(name, rows[name] >= 0,
+                     f"0 or more for the {family.replace('poisson', 'Poisson')} family")
     elif family == "gamma":
         rows.require(name, rows[name] > 0, "positive for the gamma family")
     return rows.indicator(name) if family == "binomial" else rows[name]
@@ -132,7 +99,9 @@ class Glm:
         self.design = self.design_class(analysis, rows, limits)
         self._outcome_scale = 0.0, 1.0  # the center and unit in which a Gaussian outcome is fitted
         self._has_dispersion = self.family in ("gaussian", "gamma")
-        self.has_expected_information = self.family == "gamma" and analysis["errors"] == "classical"
+        self.distribution = Family.of(analysis)
+        self.has_expected_information = (analysis["errors"] == "classical"
+                                         and not self.distribution.is_canonical)
 
     @property
     def view(self) -> View:
@@ -149,6 +118,21 @@ class Glm:
 
     def fit(self) -> Program[Document]:
         return (yield from self.solve((yield from self.prepare())))
+
+    def fit_penalized(self, penalty: Document) -> Program[Document]:
+        def terms_of(flags: Array | None) -> penalized.Terms:
+            (model := copy.copy(self)).weights = None if flags is None else 1.0 * flags
+            return lambda beta: [(own := model.sums(beta)).deviance / 2, own.score, upper(own.information)]
+
+        responses = {self._analysis["outcome"]: self.y}
+        view, start = self.view, (yield from self.prepare())
+        folds = yield from penalized.require_folds(self._analysis.folds, self._rows,
+                                                   functools.partial(self.design.require_part, responses,
+                                                                     [view]))
+        beta, found = yield from penalized.fit(penalty, self.design, terms_of, folds, start,
+                                               self.outcome_unit)
+        return found | {"names": ["Intercept", *self.design.names], "params": self.params(beta).tolist(),
+                        "nobs": self.design.rows, "mean": self.mean}
 
     def prepare(self) -> Program[Array]:
         """Takes all sums before Newton's method, and returns its start."""
@@ -191,7 +175,7 @@ class Glm:
 
     def at(self, beta: Array, bread: Array, intercept: float | None = None) -> FittedRows:
         def derivatives(eta: Array) -> tuple[Array, Array]:
-            fit, weights = FAMILIES[self.family](self.y, eta), self.weights_of(slice(None))
+            fit, weights = self.distribution.fit(self.y, eta), self.weights_of(slice(None))
             return fit.score * weights, fit.curvature * weights
 
         return FittedRows(self.design, beta, bread, self.offset, derivatives, intercept)
@@ -276,10 +260,9 @@ class Glm:
         start = np.zeros(len(self.design.names) + 1)
         if self.family == "gaussian":
             return start
-        odds = self.mean / (1 - self.mean) if self.family == "binomial" else self.mean
-        # Unlike that of floats, this logarithm is correctly rounded.
-        start[0] = float(decimal.Decimal(odds / self._exposure).ln(decimal.Context(20)))
-        return (yield from self._fit_logarithms(start)) if self.family == "poisson" else start
+        start[0] = self.distribution.start(self.mean, self._exposure)
+        is_loglinear = self.distribution.is_count and self.distribution.link == "log"
+        return (yield from self._fit_logarithms(start)) if is_loglinear else start
 
     def _fit_logarithms(self, null: Array) -> Program[Array]:
         """The usual first step of IRLS. From the null model, Newton's method overshoots at a large count."""
@@ -320,7 +303,8 @@ class Glm:
             for part in self.design.chunks():
                 x, weights = self.design.matrix(part), self.weights_of(part)
                 x -= 0 if origin is None else origin
-                fit = FAMILIES[self.family](self.y[part], x @ beta + self.offset[part])
+                eta = x @ beta + self.offset[part]
+                fit = self.distribution.fit(self.y[part], eta)
                 fit = Fit(*(each * weights for each in fit))
                 deviance, pearson = deviance + fit.deviance.sum(), pearson + fit.pearson.sum()
                 score += fit.score @ x
@@ -329,7 +313,7 @@ class Glm:
                     x, unfinished = self._by_cluster(x * fit.score[:, None], part, unfinished)
                     meat += x.T @ x
                 elif self.has_expected_information:
-                    meat += (x.T * weights) @ x
+                    meat += (x.T * (weights * self.distribution.expected(eta))) @ x
         return Sums(deviance, pearson, score, information, meat)
 
     def add_up(self, own: Sums, beta: Array) -> Program[Evaluation]:

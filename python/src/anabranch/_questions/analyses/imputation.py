@@ -9,7 +9,6 @@ which the sums over the known values of two columns can differ.
 from __future__ import annotations
 
 import dataclasses
-import hashlib
 import itertools
 import math
 from collections.abc import Callable, Iterator, Sequence
@@ -135,14 +134,10 @@ class _Chains:
                           for name, size in classes.items())
         if self.values > MOST_VALUES:
             raise FitError("the imputation models are too large: use fewer terms or categories with gaps")
-        # The same rows always get the same draws, and nobody who lacks the rows can repeat them.
-        content = hashlib.sha256(b"imputation")
-        for name in analysis.columns:
-            content.update(np.ascontiguousarray(rows[name]).data)
-        self._seed = int.from_bytes(content.digest())
+        self._seed = rows.seed("imputation")
 
     def _observed(self, regressor: Regressor, part: Array | slice = slice(None)) -> Array:
-        is_known = ~np.isnan([self._rows[name][part] for name in _columns(regressor)]).any(axis=0)
+        is_known = ~np.isnan(np.array([self._rows[name][part] for name in _columns(regressor)])).any(axis=0)
         return regressor.values(self._rows, part)[is_known]
 
     def prepare(self, limits: Limits) -> Program[None]:

@@ -12,7 +12,7 @@ import math
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses.glm import FAMILIES, Fit
+from anabranch._questions.analyses.families import FAMILIES, Fit
 from anabranch._questions.analyses.newton import Singular, inverse, product, symmetric, upper
 from anabranch._questions.totals.program import FitError, Program, add_reals
 

@@ -14,10 +14,13 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.families import Family
 from anabranch._questions.analyses.fitted_rows import FittedRows
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
+
+SATURATED = 700  # stands for the infinite intercept of a site with one outcome
 
 
 class Means(NamedTuple):
@@ -56,17 +59,16 @@ def require_cells(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Non
 def means(analysis: Analysis, rows: Rows, fitted: FittedRows, target: Array, scale: tuple[float, float]
           ) -> Program[Means]:
     """target: each row's weight in the population. scale: the center and unit of a Gaussian outcome"""
-    name, family = analysis.marginal or "", analysis["family"]
+    name, family = analysis.marginal or "", Family.of(analysis)
     predicted, slopes, gradient = [], [], []
     for index in range(len(levels_of(analysis, name))):
         changed = dataclasses.replace(rows, columns=rows.columns | {name: np.full(len(rows), float(index))})
-        eta = fitted.linear(changed)
-        if family == "gaussian":
+        eta = np.nan_to_num(fitted.linear(changed), posinf=SATURATED, neginf=-SATURATED)
+        if family.name == "gaussian":
             mean = scale[0] + scale[1] * eta + (rows[analysis["offset"]] if analysis["offset"] else 0)
             slope = np.full(len(rows), scale[1])
         else:
-            mean = np.exp(-np.logaddexp(0, -eta) if family == "binomial" else eta)
-            slope = mean * (1 - mean) if family == "binomial" else mean
+            mean, slope, _ = family.means(eta)
         predicted.append(mean)
         slopes.append(target * slope)
         gradient.append(slopes[-1] @ fitted.regressors(changed))

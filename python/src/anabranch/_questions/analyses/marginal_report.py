@@ -13,6 +13,7 @@ from anabranch._base.vectors import Array
 from anabranch._questions.analyses import rubin
 from anabranch._questions.analyses.definition import OVERLAP, Analysis
 from anabranch._questions.analyses.distributions import critical_value, two_sided
+from anabranch._questions.analyses.families import Family
 from anabranch._questions.analyses.marginal import levels_of
 
 
@@ -21,8 +22,8 @@ def method_of(analysis: Analysis) -> str:
         return "standardized to the rows of the model"
     if len(analysis.terms) == 1:
         return "weighted"
-    # The propensity model defines the overlap population, and the gamma link is not canonical.
-    is_robust = analysis.propensity["estimand"] != OVERLAP and analysis["family"] != "gamma"
+    # The propensity model defines the overlap population.
+    is_robust = analysis.propensity["estimand"] != OVERLAP and Family.of(analysis).is_canonical
     return "doubly robust" if is_robust else "weighted and standardized"
 
 

@@ -12,7 +12,7 @@ from anabranch._base.documents import Document
 from anabranch._base.printable import printable
 from anabranch._questions.analyses import curve_summaries, forest_plot
 from anabranch._questions.analyses.curve_summaries import LIMITS
-from anabranch._questions.analyses.definition import COX, GLM, KAPLAN_MEIER
+from anabranch._questions.analyses.definition import KAPLAN_MEIER
 from anabranch._questions.analyses.forest_plot import CHARACTER, LONGEST_NAME, ROW
 from anabranch._questions.analyses.weighting_report import BALANCED, SMDS
 
@@ -25,7 +25,8 @@ def of(document: Document) -> dict[str, str]:
     """By the stem of the file's name. The first is the result's main plot."""
     kind = document["analysis"]["kind"]
     wanted: dict[str, tuple[object, Callable[[Document], str]]] = {
-        "forest": (kind in (GLM, COX), forest_plot.svg), "curves": (kind == KAPLAN_MEIER, _curves),
+        "forest": ("covariance" in document["fit"], forest_plot.svg),
+        "curves": (kind == KAPLAN_MEIER, _curves),
         "balance": (document.get("balance"), _balance), "overlap": (document.get("overlap"), _overlap)}
     return {name: draw(document) for name, (applies, draw) in wanted.items() if applies}
 
@@ -39,7 +40,7 @@ class Figure:
         self._left = 70 + CHARACTER * max(map(len, labels), default=0)
         self._bottom = TOP + (ROW * (len(labels) + 1) if labels else HEIGHT)
         self._most = across[1] or 1, len(labels) + 1 if labels else up[1] or 1
-        self._parts, self._legend = list[str](), 0
+        self._parts, self._legend, self._colors = list[str](), 0, itertools.cycle(COLORS)
         self._width = max(self._left + WIDTH + 30, 20 + 8 * len(title))
         self._text(10, 16, title, 'font-weight="bold"')
         self.line([(start, self._most[1]), (start, 0), (self._most[0], 0)], "#888", 1)
@@ -73,7 +74,7 @@ class Figure:
 
     def series(self, name: str) -> str:
         """Adds a line to the legend, and returns its color."""
-        color, self._legend = COLORS[self._legend % len(COLORS)], self._legend + 1
+        color, self._legend = next(self._colors), self._legend + 1
         self._text(self._left, self._bottom + 36 + ROW * self._legend, f"\N{BLACK CIRCLE} {name}",
                    f'fill="{color}"')
         return color

@@ -17,13 +17,16 @@ from anabranch._questions.analyses import boosting, glm, unit_check
 from anabranch._questions.analyses.bins import feature_names, features
 from anabranch._questions.analyses.definition import BINARY, BOOSTING, GLM, MULTICLASS, Analysis
 from anabranch._questions.analyses.design import regressors
+from anabranch._questions.analyses.families import Family
 from anabranch._questions.analyses.rows import Memory, Rows, read_new_rows, read_rows
 from anabranch._questions.analyses.site_intercepts import without_intercepts
 from anabranch._tables.preparation import SITE
 from anabranch._tables.scored_table import Predictions
 from anabranch.errors import AnabranchError
 
-OF_THE_FIT = "weights", "marginal", "missing", "random", "meta_analysis"  # keys that no prediction needs
+# The keys that no prediction needs.
+OF_THE_FIT = "weights", "marginal", "missing", "random", "meta_analysis", "penalty"
+LEAST_RISK = 1e-12  # the log and the identity link can predict impossible ones
 _NODE_KEYS = "left_children", "split_indices", "split_conditions", "default_left"
 
 
@@ -111,16 +114,21 @@ class FittedModel:
         return (glm.outcome_of if self.analysis.kind == GLM else boosting.labels_of)(self.analysis, rows)
 
     def margins(self, rows: Rows) -> Array:
-        """The outputs before the link function, by class and row."""
-        return self._of_glm(rows)[None] if self.analysis.kind == GLM else self._of_trees(rows)
+        """The outputs before the link function, by class and row. A binary outcome always gets log-odds."""
+        if self.analysis.kind != GLM:
+            return self._of_trees(rows)
+        found = self._of_glm(rows)[None]
+        if self.is_binary and "link" in self.analysis.options:
+            risks = np.clip(Family.of(self.analysis).means(found)[0], LEAST_RISK, 1 - LEAST_RISK)
+            return np.asarray(np.log(risks) - np.log1p(-risks))
+        return found
 
     def predictions(self, margins: Array) -> Array:
         if self.analysis.kind == BOOSTING:
             found = boosting.predictions(self.analysis["objective"], margins)
             return found.T if self.analysis["objective"] == MULTICLASS else found[0]
-        with np.errstate(over="ignore", invalid="ignore"):
-            means = np.exp(-np.logaddexp(0, -margins) if self.is_binary else margins)
-        return np.asarray((margins if self.analysis["family"] == "gaussian" else means)[0])
+        family = Family("binomial", "logit") if self.is_binary else Family.of(self.analysis)
+        return family.means(margins[0])[0]
 
     def _of_glm(self, rows: Rows) -> Array:
         intercept, *params = self.fit["params"]

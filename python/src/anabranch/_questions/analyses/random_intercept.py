@@ -13,7 +13,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses.glm import FAMILIES, Glm
+from anabranch._questions.analyses.glm import Glm
 from anabranch._questions.analyses.newton import (
     Evaluation,
     Singular,
@@ -70,7 +70,7 @@ def _by_quadrature(model: Glm, start: Array, names: list[str]) -> Program[tuple[
 
 def _integrated(model: Glm, theta: Array) -> list[Array | float]:
     """The site's loss and score, and by Louis' identity its information."""
-    design, family, deviation = model.design, FAMILIES[model.family], theta[-1]
+    design, family, deviation = model.design, model.distribution.fit, theta[-1]
     if not len(model.y):
         return [0.0, np.zeros(len(theta)), upper(np.zeros((len(theta), len(theta))))]
     eta = model.offset + np.concatenate([design.matrix(part) @ theta[:-1] for part in design.chunks()])

@@ -32,6 +32,7 @@ from anabranch._questions.analyses.definition import (
     COX,
     GLM,
     KAPLAN_MEIER,
+    NEGATIVE_BINOMIAL,
     TABLE_ONE,
     Analysis,
 )
@@ -45,8 +46,10 @@ from anabranch._questions.totals.summary import SUPPRESSED
 from anabranch._tables.preparation import SITE
 from anabranch.errors import AnabranchError
 
-RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means"}
-SCALES = {"binomial": "log-odds", "poisson": "log", "gamma": "log"}  # of the linear predictor
+RATIOS = {"binomial": "odds ratio", "poisson": "rate ratio", "gamma": "ratio of means",
+          NEGATIVE_BINOMIAL: "rate ratio"}
+LINK_RATIOS = {"log": "risk ratio", "cloglog": "hazard ratio"}
+SCALES = {"binomial": "log-odds", "poisson": "log", "gamma": "log", NEGATIVE_BINOMIAL: "log"}  # of an offset
 # The further tables that a result can have, by their keys.
 SECTIONS = {"incidence": "Cumulative incidence at the last time", "restricted_means": "Restricted means",
             "at_risk": "Numbers at risk", "marginal_effects": "Marginal effects",
@@ -56,7 +59,8 @@ SECTIONS = {"incidence": "Cumulative incidence at the last time", "restricted_me
             "proportional_hazards": "Tests of proportional hazards",
             "effective_sizes": "Effective sample sizes",
             "balance": "Balance", "overlap": "Overlap of the propensity scores",
-            "propensity_model": "Propensity model", "imputed": "Imputed values", "flow": "Flow of rows"}
+            "propensity_model": "Propensity model", "imputed": "Imputed values",
+            "cross_validation": "Cross-validation", "flow": "Flow of rows"}
 P_VALUES = "P>|z|", "P>|t|", "pvalue"
 APPROXIMATE_TESTS = ("the tests of proportional hazards of this result are not shown, because release 0.5 "
                      "used an approximation that misses clear violations: submit the analysis again")
@@ -95,10 +99,10 @@ def report(analysis: Analysis, outcome: Document, sites: Sequence[str]) -> Docum
                               "keep privacy.min_cell, so the shift from the exact times can be more than "
                               "twice the estimate. With baseline: stratified, no site groups its times")
     own = (_kaplan_meier(analysis, fit, grouped) if analysis.kind == KAPLAN_MEIER
-           else _REPORTS[analysis.kind](analysis, fit))
+           else _penalized(analysis, fit) if "lambda" in fit else _REPORTS[analysis.kind](analysis, fit))
     if analysis.kind == TABLE_ONE and analysis.version < 6:
         own["notes"] += table_one_report.notes_on_masks(analysis, fit, len(known["sites"]))
-    if analysis.kind in (GLM, COX):
+    if "covariance" in fit:
         own = _regression(analysis, fit, own, len(known["sites"]))
     if "weighting" in fit:
         own = _with_weighting(analysis, fit["weighting"], own)
@@ -295,19 +299,41 @@ def _errors(analysis: Analysis, fit: Document) -> str:
     return f"{analysis['errors']}{clusters}{model}"
 
 
+def _ratio(analysis: Analysis) -> str | None:
+    """What the exponential of a coefficient is."""
+    if analysis.kind == COX:
+        return "hazard ratio"
+    return LINK_RATIOS.get(analysis["link"]) if "link" in analysis.options else RATIOS.get(analysis["family"])
+
+
+def _penalized(analysis: Analysis, fit: Document) -> Document:
+    ratio, l1_ratio = _ratio(analysis), analysis["penalty"]["l1_ratio"]
+    with np.errstate(over="ignore"):
+        table = [{"term": name, "coef": each, **({ratio: _finite(float(np.exp(each)))} if ratio else {})}
+                 for name, each in zip(fit["names"], fit["params"], strict=True)]
+    chosen = f"lambda, by {analysis.folds}-fold cross-validation" if analysis.folds else "lambda"
+    method = {0: "Ridge", 1: "Lasso"}.get(l1_ratio, "Elastic net")
+    return {"title": f"{method} {analysis.options.get('family', 'Cox')} regression of {analysis.modeled}",
+            "table": table, **({"cross_validation": fit["path"]} if analysis.folds else {}),
+            "facts": [*_rows(fit), ["l1_ratio", l1_ratio], [chosen, fit["lambda"]],
+                      ["standard errors", "none, because the penalty biases the coefficients"]]}
+
+
 def _glm(analysis: Analysis, fit: Document) -> Document:
     weights, errors = analysis.weight_column, _errors(analysis, fit)
     has_deviance = not analysis.propensity and "deviance" in fit
-    has_likelihood = has_deviance and not (weights and analysis["family"] == "gamma")
+    has_likelihood = has_deviance and not (weights and analysis["family"] in ("gamma", NEGATIVE_BINOMIAL))
     llf = None if not has_likelihood else _log_likelihood(analysis["family"], fit)
-    aic = None if llf is None else 2 * (estimated(fit) - llf)
+    aic = None if llf is None else 2 * (estimated(fit) + ("alpha" in fit) - llf)
     df, has_df = _df(analysis, fit), not analysis.imputations
     tests = [["tests and intervals", f"t with {df:,} degrees of freedom"]] if df and has_df else []
     is_guessed = errors == "classical" and analysis.version < 5  # later versions default to robust errors
     tests += [["weights", weights + "; sampling weights need errors: robust" * is_guessed]] if weights else []
-    scale = f", on the {SCALES[analysis['family']]} scale" if analysis["family"] in SCALES else ""
+    link = analysis.options.get("link")
+    tests += [["link", link]] if link else [["alpha", fit["alpha"]]] if "alpha" in fit else []
+    scale = f", on the {link or SCALES[analysis['family']]} scale" if analysis["family"] in SCALES else ""
     offset = [["offset", analysis["offset"] + scale]] if analysis["offset"] else []
-    return {**_coefficients(fit, RATIOS.get(analysis["family"]), df), "llf": llf, "aic": aic,
+    return {**_coefficients(fit, _ratio(analysis), df), "llf": llf, "aic": aic,
             "title": f"{analysis['family'].capitalize()} regression of {analysis.modeled}",
             "facts": [*_rows(fit), ["standard errors", errors], *tests, *([] if not has_deviance else [
                 ["deviance", fit["deviance"]], ["log-likelihood", llf], ["AIC", aic]]), *offset]}
@@ -315,6 +341,8 @@ def _glm(analysis: Analysis, fit: Document) -> Document:
 
 def _log_likelihood(family: str, fit: Document) -> float | None:
     rows, deviance = fit["nobs"], fit["deviance"]
+    if family == NEGATIVE_BINOMIAL:
+        return float(fit["llf"])
     if family in ("binomial", "poisson"):
         return float(fit["constant"] - deviance / 2)
     if not deviance > 0 < fit["scale"]:

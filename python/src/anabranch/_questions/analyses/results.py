@@ -183,7 +183,8 @@ class RegressionResult(AnalysisResult):
         self.site_variance: float | None = self._fit.get("site_variance")
         self.times: list[float] | None = self._fit.get("times")
         self.concordance: float | None = document.get("concordance")
-        self._dfs = [row.get("df", document.get("df")) for row in document["table"]]
+        self._df: int | None = document.get("df")
+        self._dfs = [row.get("df", self._df) for row in document["table"]]  # imputations give each its own
 
     def _column(self, title: str) -> Any:
         values = [row[title] for row in self._document["table"]]
@@ -263,6 +264,28 @@ class RegressionResult(AnalysisResult):
         if pathlib.Path(path).suffix.lower() != ".svg":
             warnings.warn(f"{os.fspath(path)} is an SVG file despite its name: use the suffix .svg, and "
                           "convert the file if you need another format", AnabranchWarning, stacklevel=2)
+
+
+class PenalizedResult(AnalysisResult):
+    """The result of `glm` or `cox` with a penalty. It has no standard errors.
+
+    Attributes:
+        strength: The penalty's lambda, as it was stated or as the cross-validation has chosen it.
+    """
+
+    def __init__(self, document: Document) -> None:
+        super().__init__(document)
+        self.strength: float = self._fit["lambda"]
+
+    @property
+    def params(self) -> Any:
+        """The coefficients, as a pandas Series by term."""
+        return optional("pandas", "tables").Series(self._fit["params"], self._fit["names"], float)
+
+    @property
+    def cross_validation(self) -> Any:
+        """A pandas DataFrame with the held-out deviance per row by lambda, or None if that was stated."""
+        return self._section("cross_validation")
 
 
 class SurvivalResult(AnalysisResult):
@@ -376,8 +399,9 @@ def result_from(document: Document) -> AnalysisResult:
     """Raises the analysis' error if it has no result."""
     classes = {KAPLAN_MEIER: SurvivalResult, BOOSTING: BoostingResult, TABLE_ONE: AnalysisResult,
                APP: AnalysisResult}
-    return classes.get(require_result(document)["analysis"]["kind"], RegressionResult)(
-        with_current_notes(document))
+    analysis = require_result(document)["analysis"]
+    regression = PenalizedResult if "penalty" in analysis else RegressionResult
+    return classes.get(analysis["kind"], regression)(with_current_notes(document))
 
 
 def announced(document: Document, prefix: str = "") -> AnalysisResult:

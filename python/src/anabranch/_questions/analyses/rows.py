@@ -91,6 +91,13 @@ class Rows:
             content.update(values.data)
         return content.hexdigest()
 
+    def seed(self, purpose: str) -> int:
+        """The same rows always get the same draws, and nobody who lacks the rows can repeat them."""
+        content = hashlib.sha256(purpose.encode())
+        for values in self.columns.values():
+            content.update(np.ascontiguousarray(values).data)
+        return int.from_bytes(content.digest())
+
     def require(self, name: str, holds: Array, expected: str) -> None:
         if not holds.all():
             raise TableError(f"the column {name!r} must be {expected}",

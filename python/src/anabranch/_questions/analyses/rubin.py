@@ -32,6 +32,8 @@ def pooled(fits: Sequence[Document]) -> Document:
     for key in first.keys() & {"adjusted", "marginal"}:
         own = [each[key] for each in fits]
         found[key] = next((each for each in own if "cause" in each), None) or pooled(own)
+    if "alpha" in first:
+        found["alpha"] = math.fsum(each["alpha"] for each in fits) / count
     if "weighting" in first:
         own = [each["weighting"] for each in fits]
         found["weighting"] = own[0] | ({"model": pooled([each["model"] for each in own]),

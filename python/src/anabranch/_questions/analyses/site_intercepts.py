@@ -16,9 +16,10 @@ import numpy as np
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import random_intercept
-from anabranch._questions.analyses.definition import Analysis
-from anabranch._questions.analyses.glm import FAMILIES, Glm, Sums
+from anabranch._questions.analyses import negative_binomial, random_intercept
+from anabranch._questions.analyses.definition import NEGATIVE_BINOMIAL, Analysis
+from anabranch._questions.analyses.families import FAMILIES
+from anabranch._questions.analyses.glm import Glm, Sums
 from anabranch._questions.analyses.newton import Evaluation, newton
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.disclosure.limits import Limits
@@ -40,11 +41,32 @@ def without_intercepts(fit: Document) -> str:
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
     if "random" in analysis.options:
         return random_intercept.fit(Glm(analysis, rows, limits))
+    if "penalty" in analysis.options:
+        return Glm(analysis, rows, limits).fit_penalized(analysis["penalty"])
     if analysis.only_adjusts:
         return _adjusted(analysis, rows, limits)
-    if analysis.has_site or analysis.balances_sites or len(limits.seat.sites) < 2:
-        return Glm(analysis, rows, limits).fit()
+    if (analysis.has_site or analysis.balances_sites or len(limits.seat.sites) < 2
+            or analysis.has_bounded_link or analysis["family"] == NEGATIVE_BINOMIAL):
+        return (_within_bounds if analysis.has_bounded_link else _plain)(Glm(analysis, rows, limits))
     return _with_comparison(Glm(analysis, rows, limits), limits)
+
+
+def _within_bounds(model: Glm) -> Program[Document]:
+    start = yield from model.prepare()
+    try:
+        return (yield from model.solve(start))
+    except FitError as problem:
+        raise FitError(f"{problem}. With this link, a fit also fails if the best model predicts impossible "
+                       "means, such as risks above 1: use the default link with marginal") from None
+
+
+def _plain(model: Glm) -> Program[Document]:
+    start = yield from model.prepare()
+    if model.family == NEGATIVE_BINOMIAL:
+        return (yield from negative_binomial.fit(
+            model, lambda: model.solve(model.fitted.beta if model.distribution.alpha else start),
+            lambda: model.fitted))
+    return (yield from model.solve(start))
 
 
 def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
@@ -57,7 +79,7 @@ def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Documen
         has_one_outcome, objects = yield from limits.terms.test.any_site(
             np.array([len(rows) > 0 and not own.rows.size, _refuses(whole.require_own)]))
         if not (has_one_outcome or objects):
-            return (yield from whole.fit())
+            return (yield from _plain(whole))
         cause = ONE_OUTCOME if has_one_outcome else SMALL_GROUP
     return (yield from own.fit()) | {"no_intercepts": cause}
 
@@ -96,7 +118,7 @@ class OwnIntercept:
     def __init__(self, model: Glm, limits: Limits) -> None:
         self._model, self._limits, self._sites = model, limits, 0
         y, family = model.y, model.family
-        is_finite = family in ("gaussian", "gamma") or y.any() and (family == "poisson" or not y.all())
+        is_finite = family in ("gaussian", "gamma") or y.any() and (family != "binomial" or not y.all())
         self.rows = np.arange(len(y) * bool(is_finite))
         self._view = model.view._replace(rows=self.rows, within_sites=True)
 
@@ -107,6 +129,8 @@ class OwnIntercept:
         yield from self.count(refusal)
         yield from model.standardize(self.weights(), [self.rows])
         yield from model.scale_weights()
+        if model.family == NEGATIVE_BINOMIAL:
+            return (yield from negative_binomial.fit(model, self.solve, lambda: self.fitted))
         return (yield from self.solve())
 
     def tests(self) -> Program[RefusalError | None]:
@@ -141,7 +165,7 @@ class OwnIntercept:
         if model.family in ("gaussian", "gamma") or not self.rows.size:
             return model.weights_of
         intercept = self._best(model.offset)
-        return lambda part: model.weights_of(part) * FAMILIES[model.family](
+        return lambda part: model.weights_of(part) * model.distribution.fit(
             model.y[part], intercept + model.offset[part]).curvature
 
     def solve(self) -> Program[Document]:
@@ -161,7 +185,7 @@ class OwnIntercept:
 
     def _scale(self) -> float:
         """About the information that a row has."""
-        return self._model.mean if self._model.family == "poisson" else 1.0
+        return self._model.mean if self._model.distribution.is_count else 1.0
 
     def _evaluate(self, beta: Array) -> Program[Evaluation]:
         model, size = self._model, len(beta)
@@ -183,6 +207,8 @@ class OwnIntercept:
         """The intercept with the highest likelihood. eta: the rest of each row's linear predictor"""
         model = self._model
         y, weights = model.y, model.weights_of(slice(None))
+        if not model.distribution.is_usual:
+            return self._searched(eta, weights)
         if model.family == "gaussian":
             return float(np.average(y - eta, weights=weights))
         if model.family == "poisson":
@@ -202,6 +228,18 @@ class OwnIntercept:
                 break
             best = best + step if low < best + step < high else (low + high) / 2
         return float(best)
+
+    def _searched(self, eta: Array, weights: Array) -> float:
+        """For any concave likelihood. It takes short steps until it has passed the maximum."""
+        low, high, best = -math.inf, math.inf, -float(eta.mean())
+        for _ in range(MOST_STEPS):
+            fit = self._model.distribution.fit(self._model.y, best + eta)
+            step = float(np.clip(weights @ fit.score / (weights @ fit.curvature), -1, 1))
+            if not abs(step) > 1e-12:
+                break
+            low, high = (best, high) if step > 0 else (low, best)
+            best = best + step if low < best + step < high else (low + high) / 2
+        return best
 
 
 def _centering(products: Array) -> Array:

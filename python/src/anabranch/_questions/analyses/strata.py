@@ -73,7 +73,8 @@ class Strata:
         return found
 
     def begin(self, design: Design) -> None:
-        self._matrix, self._state = design.matrix(slice(None)), [design.means, design.deviations, None]
+        self._matrix, self._state = design.matrix(slice(None), self._rows), [design.means, design.deviations,
+                                                                             None]
         for part in self._members:
             grid = np.unique(self._times[part]) if len(self._times) else np.zeros(1)
             entries = None if self._entries is None else np.searchsorted(grid, self._entries[part], "right")
@@ -82,9 +83,12 @@ class Strata:
                 self._matrix[part], np.searchsorted(grid, self._times[part]), self._events[part], len(grid),
                 entries=entries, weights=None if self.weights is None else self.weights[part]))
 
-    def evaluate(self, beta: Array) -> Program[Evaluation]:
+    def terms(self, beta: Array) -> list[Any]:
         terms = zip(*(each.terms(beta) for each in self._likelihoods), strict=True)
-        return (yield from add_up([sum(each[1:], each[0]) for each in terms], beta, self._state))
+        return [sum(each[1:], each[0]) for each in terms]
+
+    def evaluate(self, beta: Array) -> Program[Evaluation]:
+        return (yield from add_up(self.terms(beta), beta, self._state))
 
     def diagnostics(self, beta: Array, covariance: Array, events: int) -> Program[tuple[Document, Array]]:
         """Returns the tests of the fit, and the covariance that the analysis asks for."""

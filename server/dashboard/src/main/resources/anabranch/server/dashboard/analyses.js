@@ -126,7 +126,7 @@ function addAnalysis(section, run) {
   fillTerms(section.append("dl").attr("class", "terms"), factsOf(result));
   const plots = section.append("div").attr("class", "plots");
   if (kind === "kaplan-meier") addSurvival(plots, run.id, result);
-  if (["glm", "cox"].includes(kind)) addForest(plots, run.id, result);
+  if (result.fit.covariance) addForest(plots, run.id, result);
   if (result.balance) addBalance(plots, run.id, result.balance);
   if (result.overlap?.length) addOverlap(plots, run.id, result.overlap);
   if (result.fit.losses?.length) addLosses(plots, run.id, result.fit.losses);

@@ -8,7 +8,7 @@ const SECTIONS = {
   meta_analysis: "Random-effects meta-analysis", term_tests: "Tests of terms", proportional_hazards: "Tests of proportional hazards",
   effective_sizes: "Effective sample sizes",
   balance: "Balance", overlap: "Overlap of the propensity scores", propensity_model: "Propensity model",
-  imputed: "Imputed values", flow: "Flow of rows",
+  imputed: "Imputed values", cross_validation: "Cross-validation", flow: "Flow of rows",
 };
 const P_VALUES = ["P>|z|", "P>|t|", "pvalue"];
 
