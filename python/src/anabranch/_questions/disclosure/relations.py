@@ -20,6 +20,7 @@ from anabranch._questions.totals.program import Program, Request, counts
 
 MOST_STEPS, MOST_FREQUENT = 12, 40
 TESTED_AT_ONCE = 4096
+SAMPLED = 10  # rows for each column
 Test = Callable[[Array], Program[Array]]
 
 
@@ -87,7 +88,9 @@ class Table:
             values = np.stack([column.values(rows) for column in self.columns], axis=1)
             self._origin = residues.of(values[np.argmin((values != np.median(values, axis=0)).sum(axis=1))])
         relations = np.eye(self.width, dtype=np.int64)
-        for part in chunks(self.common, self.width):
+        # A sample rules out nearly all relations, for a fraction of the work.
+        sample = self.common[::len(self.common) // (SAMPLED * self.width) + 1]
+        for part in (*chunks(sample, self.width), *chunks(self.common, self.width)):
             if relations.size:
                 relations = residues.product(relations, residues.null_space(self.values(part, relations)))
         self.relations = relations

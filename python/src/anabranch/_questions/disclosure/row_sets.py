@@ -21,6 +21,7 @@ from anabranch._tables.prepared_table import Lenient, PreparedTable, read_source
 from anabranch._tables.tables import Table, TableError
 
 BLOCK_BYTES = 1 << 12
+MOST_RECENT = 64  # conditions whose rows stay in memory, because most answers share theirs
 NEVER = "null"  # the condition that no row meets
 
 
@@ -87,11 +88,13 @@ class Conditions:
 
     def __init__(self, source: Any, folder: pathlib.Path | None = None) -> None:
         self._source, self._spool, self._tried = source, Spool(folder), {NEVER}
+        self._recent: dict[str, int] = {}
 
     def load(self, conditions: Iterable[str]) -> None:
         wanted = {text: Preparation.of(own.get("derive"), own["where"])
                   for text in set(conditions) - self._tried for own in [json.loads(text)]}
         self._tried |= wanted.keys()
+        self._recent = {} if wanted else self._recent
         if not wanted or self._source is None:
             return
         table = open_table(self._source, sorted({name for each in wanted.values()
@@ -116,7 +119,12 @@ class Conditions:
     def meeting(self, conditions: Sequence[str], every: int) -> int:
         """No row meets a condition on a column that is gone. every: the set of all rows"""
         for text in conditions:
-            every &= int.from_bytes(b"".join(each.tobytes() for each in self._spool.chunks(text)), "little")
+            if text not in self._recent:
+                if len(self._recent) >= MOST_RECENT:
+                    self._recent = {}
+                self._recent[text] = int.from_bytes(
+                    b"".join(each.tobytes() for each in self._spool.chunks(text)), "little")
+            every &= self._recent[text]
         return every
 
 

@@ -52,13 +52,13 @@ def reals(values: Any, bits: int = STANDARDIZED_BITS) -> Part:
     """Floats in fixed point. Overflows are counted, because skipping the round would show whose it is."""
     flat = np.asarray(values, float).ravel()
     fits = bool((np.abs(flat) < 2.0**bits).all())
-    units = [round(math.ldexp(value, bits)) if fits else 0 for value in flat.tolist()]
+    units = map(int, np.rint(np.ldexp(flat if fits else np.zeros(len(flat)), bits)).tolist())
     return Part(np.array([*units, int(not fits)], object), 2 * bits + SITE_BITS)
 
 
 def as_floats(total: Array, bits: int = STANDARDIZED_BITS) -> Array:
     """Returns the sums of `reals`, which are all NaN if a site's values were out of range."""
-    return np.array([math.nan if total[-1] else units / (1 << bits) for units in total[:-1]], float)
+    return np.full(len(total) - 1, math.nan) if total[-1] else np.ldexp(total[:-1].astype(float), -bits)
 
 
 def add_reals(about: str, arrays: Sequence[Any], state: Any = None, bits: int = STANDARDIZED_BITS
