@@ -22,6 +22,8 @@ from anabranch._commands.site_page.server import PageServer
 from anabranch._site import notifications, stewards, study_approvals
 from anabranch._site.gate import RUNNING
 from anabranch._site.pending import pending
+from anabranch._site.status_file import StatusFile
+from anabranch._site.status_log import as_reported
 from anabranch._training.client.sent_log import SentLog
 from anabranch.errors import AnabranchError
 
@@ -221,3 +223,13 @@ def test_a_steward_withdraws_the_approval_of_a_study_that_has_ended(page):
     assert run.name in page.content.values and page("/decline", {"value": run.name})[0] == 200
     assert not study_approvals.approvals(page.site.folder)
     assert f"{STEWARD} study approval withdrawn run 1" in Parsed(page("/report")[1]).text
+
+
+def test_a_run_that_is_no_longer_offered_keeps_the_digest_of_its_code(page):
+    site = page.site.site
+    code = site.offer()
+    page("/decline", {"value": "1"})
+    offers = site.folder.offers()
+    StatusFile(site.folder).update(None, offers, {offers[0].uid: as_reported(page.site.status)})
+    site.folder.keep_inbox({"runs": [], "groups": {}})
+    assert f"code {code}" in Parsed(page("/report")[1]).text

@@ -82,7 +82,9 @@ def all_runs(folder: SiteFolder) -> list[SiteRun]:
         elif state == "finished" and exists(own / NO_RESULT):
             state = "failed"
         task = known.get("task", "")
-        code = known["code"] if task != "statistics" and is_app(known.get("code", "")) else ""
+        # Earlier releases could store a status's reason code in place of the SHA-256.
+        code = known["code"] if re.fullmatch("[0-9a-f]{64}", known.get("code") or "") else ""
+        code = code if task != "statistics" and is_app(code) else ""
         runs.append(SiteRun(number if ids.count(number) == 1 else name, own,
                             known.get("app") or apps.get(code, ""), task, code, state, detail,
                             offer is not None or is_suspended, _changed_at(own, entry),

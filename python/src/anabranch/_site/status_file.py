@@ -43,9 +43,10 @@ class StatusFile:
         for offer in offers:
             if offer.uid in statuses:
                 self._write(f"{HISTORY}/{self._folder.run(offer).name}.json", {
+                    **statuses[offer.uid],  # first, because its "code" is a reason and not the app's SHA-256
                     "uid": offer.uid, "app": offer.app, "task": offer.task, "code": offer.code,
                     "submitter": offer.submitter, "protection": offer.protection, "noise": offer.noise,
-                    **({"scheme": offer.scheme} if offer.scheme else {}), **statuses[offer.uid]})
+                    **({"scheme": offer.scheme} if offer.scheme else {})})
 
     def _connection(self, state: str, detail: str = "") -> None:
         # The reason of an outage may change with each attempt, but it has begun with the first.

@@ -24,7 +24,7 @@ from anabranch._training.client import sent_log
 
 MAX_DETAILS = 40  # of one kind of record in a run
 RECORDS = {"sums": "Sums", "update": "Updates", "update part": "Parts of updates",
-           "check-in": "Check-ins", "skip": "Notices of a skipped round"}
+           "check-in": "Check-ins", "join": "Notices of joining", "skip": "Notices of a skipped round"}
 
 
 def report(config: SiteConfig, folder: SiteFolder) -> str:
@@ -104,7 +104,8 @@ class _Sent:
         self.count, self.last = self.count + 1, time_text(entry.get("at"))
         self.first, self.size = self.first or self.last, self.size + entry.get("bytes", 0)
         protection = [f"protection.kind={entry['protection']}"] if "protection" in entry else []
-        for detail in filter(None, [entry.get("about"), *protection, *(entry.get("metrics") or ())]):
+        steps = entry.get("about", "").split("; ")
+        for detail in filter(None, [*steps, *protection, *(entry.get("metrics") or ())]):
             self.details[str(detail)] = None
 
     def __str__(self) -> str:
