@@ -36,6 +36,7 @@ from table_study import confirm_keys, enroll  # noqa: E402
 TABLE = PYTHON.parent / "tools/training/src/main/resources/anabranch/training/data/hospital/hospital.csv.gz"
 TERMS = "xage female black income educdec num mhi disea physlm hlthg hlthf hlthp coins idp".split()
 REGRESSION = {"kind": "glm", "family": "binomial", "outcome": "admitted", "terms": TERMS}
+SMALL = {**REGRESSION, "family": "gaussian", "outcome": "mhi", "terms": ["xage"]}
 STUDY = {"analyses": {"all": REGRESSION} | {
     f"without-{'-'.join(left)}": {**REGRESSION, "terms": [each for each in TERMS if each not in left]}
     for left in itertools.islice(itertools.combinations(TERMS, 2), 19)}}
@@ -166,7 +167,7 @@ def many(folder: pathlib.Path) -> None:
         print("questions  median s  CPU s  threads  descriptors  topics  live heap MiB  sites MiB")
         for count in range(WINDOW, QUESTIONS + 1, WINDOW):
             before = sum(server.cpu_seconds())
-            seconds = statistics.median(server.ask(REGRESSION) for _ in range(WINDOW))
+            seconds = statistics.median(server.ask(SMALL) for _ in range(WINDOW))
             cpu = (sum(server.cpu_seconds()) - before) / WINDOW
             server.await_clean_up()
             live = subprocess.check_output(["jcmd", str(pid), "GC.class_histogram"], text=True)

@@ -142,9 +142,8 @@ def test_a_site_of_release_0_4_is_named_and_never_ignores_where(study, tmp_path)
     analysis, statistics, evaluation = (submit() for submit in submissions)
     study.start("old", "site", "own.invite",
                 program=("env", f"PYTHONPATH={tmp_path / 'python/src'}", sys.executable, "-m", "anabranch"))
-    for run in analysis, evaluation:
-        assert "refused by old (the site may need a newer release" in study.ended(run).reason
-    study.until(lambda: "old (waiting, the site cannot prepare" in study.runs.show(statistics).reason)
+    for run in analysis, statistics, evaluation:
+        study.until(lambda run=run: "the release of old is too old" in study.runs.show(run).reason)
 
     for submit in submissions:
         with pytest.raises(AnabranchError, match="the release of old is too old"):

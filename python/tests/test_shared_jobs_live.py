@@ -11,6 +11,7 @@ import statsmodels.api as sm
 from consortium import Consortium
 from table_study import confirm_keys, enroll
 from test_researchers import may_read, records
+from test_run_manager import AS_ADMIN, jaas, start_flink, start_kafka, start_manager
 
 import anabranch
 from anabranch import AnabranchError
@@ -129,6 +130,7 @@ def test_kills_of_a_site_and_of_the_server_change_no_result(study, tmp_path):
     assert len(study.job_topics()) == 2 and not set(topics) & set(study.job_topics())
 
 
+@pytest.mark.full
 def test_sites_that_have_finished_repeat_the_sums_that_the_server_has_lost(study, monkeypatch):
     run = study.runs.submit_analysis(GLM)
     expected = study.runs.analysis(run).table
@@ -163,3 +165,34 @@ def test_an_idle_job_ends_by_itself(study, monkeypatch):
         study.runs.analysis(study.runs.submit_analysis(GLM))
         study.until(lambda: not study.job_topics() and not study.running_jobs())
     study.until(lambda: not list(study.home("operator").glob("runs/default/run-store/shared-jobs/*")))
+
+
+@pytest.mark.full
+def test_a_cluster_keeps_one_job_through_kills_of_flink_and_of_the_manager(tmp_path):
+    with Study(tmp_path) as study:
+        start_kafka(study, ROWS)
+        start_flink(study, **{"heartbeat.interval": "1s", "heartbeat.timeout": "15s"})
+        study.command("operator", "topics", "create", "--acls", AS_ADMIN)
+        study.command("operator", "keys", "new", "--out=job.key")
+        for site in ROWS:
+            enroll(study, {site: table(site)}, AS_ADMIN, f"--property=sasl.jaas.config={jaas(site)}")
+        start_manager(study, openers=())
+        first = study.runs.submit_analysis(TREES)
+        confirm_keys(study, ROWS)
+        expected, before = study.runs.analysis(first)._fit, study.running_jobs()
+
+        run = study.runs.submit_analysis(TREES)
+        study.await_more_sums(run)
+        assert study.running_jobs() == before
+        study.kill("operator")
+        start_manager(study, openers=())
+        study.until(lambda: study.running_jobs() not in ([], before))
+        assert study.runs.analysis(run)._fit == expected and len(study.running_jobs()) == 1
+
+        run, task_manager = study.runs.submit_analysis(TREES), study.processes["taskmanager"].args
+        study.await_more_sums(run)
+        study.kill("taskmanager")
+        study.start("taskmanager", program=task_manager)
+        assert study.runs.analysis(run)._fit == expected
+        study.runs.drain()
+        study.until(lambda: not study.running_jobs())

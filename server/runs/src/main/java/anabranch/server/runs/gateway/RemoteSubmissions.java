@@ -12,6 +12,7 @@ import anabranch.server.runs.store.Labels;
 import anabranch.server.runs.store.Problems;
 import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
+import anabranch.server.runs.store.RunDefinition;
 import anabranch.server.runs.store.RunStore;
 import anabranch.server.runs.store.Submission;
 import java.io.IOException;
@@ -21,13 +22,55 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 
 /** Turns a researcher's upload into one queued run, or into none. */
-record RemoteSubmissions(
-    RunQueue queue, RunIntake intake, RunStore store, Uploads uploads, RunHost host) {
+final class RemoteSubmissions {
 
   private record Request(String upload, String sha256) {}
+
+  private final RunQueue queue;
+  private final RunIntake intake;
+  private final RunStore store;
+  private final Uploads uploads;
+  private final RunHost host;
+
+  /** The newest run of each submitter and upload. Null until the store has been read. */
+  private Map<List<String>, Integer> runIds;
+
+  RemoteSubmissions(
+      RunQueue queue, RunIntake intake, RunStore store, Uploads uploads, RunHost host) {
+    this.queue = queue;
+    this.intake = intake;
+    this.store = store;
+    this.uploads = uploads;
+    this.host = host;
+  }
+
+  /** Reading all runs for each submission would make every question slower than the last. */
+  private synchronized Map<List<String>, Integer> runIds() throws IOException {
+    if (runIds == null) {
+      Map<List<String>, Integer> found = new ConcurrentHashMap<>();
+      for (Run run : store.all(warning -> {})) {
+        RunDefinition.Origin origin = run.definition().origin();
+        if (origin != null && origin.upload() != null) {
+          found.put(List.of(origin.submitter(), origin.upload()), run.id());
+        }
+      }
+      runIds = found;
+    }
+    return runIds;
+  }
+
+  private boolean isQueued(int id) throws IOException {
+    try {
+      return !store.get(id).isTentative();
+    } catch (IllegalArgumentException e) {
+      // It has been deleted.
+      return false;
+    }
+  }
 
   /** What a submission would become. The researcher needs that to build the initial model. */
   Map<String, Object> preview(Researcher researcher, byte[] body)
@@ -48,12 +91,10 @@ record RemoteSubmissions(
     Request request = Documents.decode("the request", body, Request.class);
     Problems.require(
         String.valueOf(request.upload()).matches(ResearcherRoutes.UPLOAD_ID), "unknown upload");
-    for (Run run : store.all(warning -> {})) {
-      if (researcher.owns(run)
-          && !run.isTentative()
-          && request.upload().equals(run.definition().origin().upload())) {
-        return Map.of("id", run.id(), "warnings", List.of());
-      }
+    List<String> origin = List.of(researcher.name(), request.upload());
+    Integer earlier = runIds().get(origin);
+    if (earlier != null && isQueued(earlier)) {
+      return Map.of("id", earlier, "warnings", List.of());
     }
     Path file = uploads.complete(researcher, request.upload(), request.sha256());
     try (UploadedRun upload = new UploadedRun(file)) {
@@ -64,6 +105,7 @@ record RemoteSubmissions(
               researcher,
               request.upload());
       int id = admitted.run().id();
+      runIds().put(origin, id);
       Topics topics = new Topics(admitted.run().federation());
       if (!admitted.run().sharesJob()) {
         publishAndEnqueue(queue, id, () -> upload.publish(host.admin(), topics));

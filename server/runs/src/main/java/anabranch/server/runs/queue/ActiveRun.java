@@ -44,6 +44,9 @@ final class ActiveRun {
   /** For a site to report a decision that it has changed just before a run was resumed. */
   private static final Duration REPORTING = Duration.ofSeconds(10);
 
+  /** After the last sum. A later report is still stored. */
+  private static final Duration PROVENANCE = Duration.ofSeconds(2);
+
   /** For the initial model to be published, and for an offline site to fetch the final one. */
   private static final Duration PATIENCE = Duration.ofDays(1);
 
@@ -90,6 +93,7 @@ final class ActiveRun {
         stored.startedAt() != null
             && (stored.state() == State.RUNNING || stored.state() == State.ENDING);
     retryAt = clock.nanos();
+    observedAt = retryAt;
     completeAt = retryAt;
     settledAt = retryAt;
   }
@@ -478,7 +482,7 @@ final class ActiveRun {
       return;
     }
     watch = null;
-    if (!hasCancelledJob()) {
+    if (!hasCancelledJob() || awaitsProvenance()) {
       return;
     }
     archiving = Objects.requireNonNullElseGet(archiving, () -> context.jobs().archive(run));
@@ -487,6 +491,14 @@ final class ActiveRun {
       archiving = null;
       apply(done.get());
     }
+  }
+
+  /** A short question can be complete before its sites have reported which data they have read. */
+  private boolean awaitsProvenance() {
+    return run.definition().sharesJob()
+        && status().hasCompleted()
+        && clock.nanos() - observedAt < PROVENANCE.toNanos()
+        && !status().provenance().keySet().containsAll(run.sitesIn(Kind.READY, Kind.RUNNING));
   }
 
   /** Whether nobody needs its topics any more. */

@@ -5,8 +5,10 @@ import anabranch.job.config.FederationConfig;
 import anabranch.kafka.security.Role;
 import anabranch.protocol.Internal;
 import anabranch.protocol.message.Enrolment;
+import anabranch.protocol.message.ProtocolVersion;
 import anabranch.server.runs.host.RunHost;
 import anabranch.server.runs.host.RunSettings;
+import anabranch.server.runs.store.OutdatedException;
 import anabranch.server.runs.store.Run;
 import java.io.IOException;
 import java.time.Duration;
@@ -65,7 +67,18 @@ public final class KafkaMembers implements Members, AutoCloseable {
   @Override
   public Keys admit(Run run) throws IOException {
     topics.admit(run);
-    return run.status().outcome() == null ? keys.advance(run, topics) : Keys.NOT_NEEDED;
+    if (run.status().outcome() != null) {
+      return Keys.NOT_NEEDED;
+    }
+    // A site that had never reported has passed the check at submission, and would wait for a
+    // topic.
+    List<String> older =
+        run.current().sites().stream()
+            .filter(site -> report(site).isOlderThan(ProtocolVersion.CURRENT))
+            .toList();
+    return run.definition().sharesJob() && !older.isEmpty()
+        ? new Keys(run.status().group(), OutdatedException.describe(older))
+        : keys.advance(run, topics);
   }
 
   @Override
