@@ -24,6 +24,7 @@ from anabranch._protocol.privacy import exact_sums
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.totals.exchange import IS_LAST
 from anabranch._questions.totals.sum_log import SumLog
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -51,24 +52,34 @@ def site_tables() -> list[pd.DataFrame]:
     return [rows for _, rows in rand_table().groupby("site")]
 
 
+def checkpoints(study: Consortium) -> int:
+    """Of the job that has started last."""
+    jobs = study.flink("/jobs/overview")["jobs"]
+    job = max(jobs, key=lambda each: each["start-time"])["jid"]
+    return int(study.flink(f"/jobs/{job}/checkpoints")["counts"]["completed"])
+
+
 def row_of(study: Consortium, name: str, run: anabranch.Run) -> str:
-    """A site's answers are as long as the sums."""
-    run = study.ended(run)
-    began, ended = (datetime.datetime.fromisoformat(str(text)) for text in (run.started_at, run.ended_at))
-    file = run.folder / "sums.bin"
-    return (f"| {name} | {len(SumLog(file).entries)} | {file.stat().st_size / 1e6:.2f} | "
-            f"{(ended - began).total_seconds():.1f} |")
+    """The time runs from the first plan to the last sum."""
+    study.until(lambda: study.runs.show(run).reports())
+    study.until(lambda: any(each["metrics"].get(IS_LAST) for each in study.runs.show(run).reports()))
+    count, reports = checkpoints(study), study.ended(run).reports()
+    began, ended = (datetime.datetime.fromisoformat(text.replace("Z", "+00:00"))
+                    for text in (reports[0]["timing"]["visibleAt"], reports[-1]["timing"]["closedAt"]))
+    sent = sum(each["contributions"][0]["payloadBytes"] for each in reports)
+    total = len(SumLog(study.runs.show(run).folder / "sums.bin").entries)
+    return f"| {name} | {total} | {count} | {sent / 1e6:.2f} | {(ended - began).total_seconds():.1f} |"
 
 
 def sums() -> None:
     tables = {f"site-{number}": rows[[*FEATURES, "admitted"]] for number, rows in enumerate(site_tables(), 1)}
-    print("| Analysis | Sums | Upload per site, MB | Seconds |\n|---|---|---|---|")
+    print("| Analysis | Sums | Checkpoints | Upload per site, MB | Seconds |\n|---|---|---|---|---|")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as folder, \
             Consortium(pathlib.Path(folder)) as study:
         study.serve()
         enroll(study, tables)
         for number, name in enumerate(["Logistic regression", "Boosted trees", "Boosted trees"]):
-            run = study.runs.submit_analysis(ANALYSES[name], settings=MASKED)
+            run = study.runs.submit_analysis(ANALYSES[name], settings=MASKED | {"round.max-deadline": "24h"})
             if not number:
                 confirm_keys(study, tables)
             print(row_of(study, name, run), flush=True)
