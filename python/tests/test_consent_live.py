@@ -22,6 +22,8 @@ def study(tmp_path_factory):
     with Consortium(tmp_path_factory.mktemp("consent"), by_default=True) as study:
         study.serve()
         enroll(study, SITES)
+        # The first fingerprint covers only the sites that have reported their keys.
+        study.until(lambda: sum(row["state"] == "online" for row in study.runs.sites()) == len(SITES))
         yield study
 
 
