@@ -65,9 +65,9 @@ class Hazards:
         """For unweighted rows, the sum of the squared influences at each time."""
         found, own = self.incidence(share), self.hazards * share
         greenwood, mixed = self.hazards * self._odds * self._inverse, own * self.steps
-        return np.maximum(
+        return np.asarray(np.maximum(
             found**2 * np.cumsum(greenwood) - 2 * found * np.cumsum(found * greenwood + mixed)
-            + np.cumsum(found**2 * greenwood + 2 * found * mixed + self.before * (1 - own) * mixed), 0)
+            + np.cumsum(found**2 * greenwood + 2 * found * mixed + self.before * (1 - own) * mixed), 0))
 
     def _areas(self, widths: Array) -> Array:
         """Under the curve, from each time on."""

@@ -112,7 +112,8 @@ def fit(penalty: Document, design: Design, terms_of: Callable[[Array | None], Te
     def path_of(flags: Array | None, rows: int) -> _Path:
         return _Path(terms_of(flags), rows, start, is_penalized, penalty["l1_ratio"])
 
-    whole, found = path_of(None, design.rows), {"lambda": penalty.get("lambda")}
+    whole = path_of(None, design.rows)
+    found: Document = {"lambda": penalty.get("lambda")}
     if folds:
         yield from whole.solve(1e9, TOLERANCE)
         largest = np.abs(whole.last.score * is_penalized).max() / max(penalty["l1_ratio"], LEAST_L1)

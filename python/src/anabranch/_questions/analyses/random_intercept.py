@@ -116,7 +116,8 @@ def _gaussian(model: Glm, names: list[str]) -> Program[tuple[Array, Array, float
         sums = yield from add_reals("products of the columns at several variances", [
             weights, within + np.outer(weights, means), np.outer(weights**2, means)], ratios)
         try:
-            fits = [_at_ratio(*each, design.rows - size) for each in zip(*sums, strict=True)]
+            fits = [_at_ratio(weight, products, slopes, design.rows - size)
+                    for weight, products, slopes in zip(*sums, strict=True)]
         except Singular:
             raise FitError("the terms and the sites fit the outcome exactly, so it has no variance") from None
         last = max(next((index for index, each in enumerate(fits) if each[0] <= 0), len(fits)) - 1, 0)
