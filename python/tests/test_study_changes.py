@@ -37,6 +37,8 @@ def test_a_study_is_outdated_while_its_table_or_the_description_of_it_differs(tm
         provenance.note_inputs(run, ["train"], 0)
         documents.write(run / provenance.FILE,
                         {"stamp": stamp.text, "data": digests.digest(data, stamp), "isFinal": True})
+    (older := folder.path / "runs/3-0123abcd").mkdir()
+    documents.write(older / "task.json", {})
     config = types.SimpleNamespace(data={"train": table}, tables={}, shares_provenance=True)
     watch = OutdatedStudies(folder, lambda: config)
 

@@ -21,6 +21,7 @@ from anabranch._researcher.run import Run, explanation
 from anabranch._researcher.scores import is_spared_in, main_metrics, rollbacks_text, score_text
 lazy from anabranch._protocol.privacy._shortening import METRIC as SHORTENED
 lazy from anabranch._questions.analyses.reports import SECTIONS, printed_lines, with_current_notes
+lazy from anabranch._questions.totals.summary import printed_rows
 
 FILE = "report.html"
 MAX_CURVES, MAX_POINTS, MAX_ROWS, STUDY_ROWS = 3, 400, 30, 2_000
@@ -193,8 +194,8 @@ def _result(task: str, result: Document, most: int = MAX_ROWS) -> list[str]:
         parts = [_pairs(result["row"])]
     else:
         shown = "column", "count", "missing", "mean", "std", "50%"
-        parts = [_table(lines_of([{key: column[key] for key in shown if key in column}
-                                  for column in result["columns"]]), most)]
+        rows = [{key: column[key] for key in shown if key in column} for column in result["columns"]]
+        parts = [_table(lines_of(printed_rows(result, "table") if most > MAX_ROWS else rows), most)]
     if task != "analysis" and "flow" in result:
         parts += [_note(SECTIONS["flow"]), _table(lines_of(result["flow"]))]
     return [*parts, *map(_note, result.get("notes", ()))]

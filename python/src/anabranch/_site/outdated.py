@@ -11,12 +11,14 @@ import time
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
+from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._questions.studies.stored import is_study
 from anabranch._site import provenance
 from anabranch._site.data_digest import DataDigests
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.site_folder import SiteFolder
+from anabranch._site.worker_config import FILE as TASK
 from anabranch._site.worker_config import WorkerConfig
 from anabranch.errors import AnabranchError
 
@@ -65,9 +67,10 @@ class OutdatedStudies:
         self.runs = sorted(found, key=lambda name: (len(name), name))[-MAX_RUNS:]
 
     def _note(self, run: pathlib.Path) -> None:
-        if not is_study((task := WorkerConfig.read(run)).input):
+        if not is_study(documents.read(run / TASK).get("input")):  # an older release's has other keys
             self._known[run] = None
         elif (used := provenance.stored(run)).get("isFinal"):
+            task = WorkerConfig.read(run)
             formats = {name: task.tables.get(task.data[name]) for name in provenance.datasets_of(run)}
             self._known[run] = _Answered(formats, used["stamp"], used["data"]) if used.get("data") else None
 

@@ -16,7 +16,9 @@ BOX = CHARACTER * WRAP + 20
 
 
 def svg(flows: Mapping[str, Sequence[Document]]) -> str:
-    """flows: by analysis. Those with the same flow share one chart"""
+    """flows: by analysis. Those with the same flow share a chart, without the steps that exclude no row"""
+    flows = {name: [first, *([each for each in steps if each["excluded"] != 0] or steps[-1:])]
+             for name, (first, *steps) in flows.items()}
     alike: dict[str, list[str]] = {}
     for name, flow in flows.items():
         alike.setdefault(repr(flow), []).append(name)
