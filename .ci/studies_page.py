@@ -42,7 +42,7 @@ def check(reader):
     with page.expect_download() as download:
         older.get_by_role("button", name="Download CSV: the main table").click()
     assert download.value.suggested_filename == f"run-{RUN}-older-result.csv"
-    assert list(pd.read_csv(download.value.path(), float_precision="round_trip")["coef"]) == [
+    assert list(pd.read_csv(download.value.path(), dtype=str)["coef"].map(float)) == [
         row["coef"] for row in entries["older"]["table"]]
 
     page.goto(reader.address)
