@@ -89,6 +89,7 @@ def test_a_standing_site_outlasts_a_held_file_and_then_saves_its_inbox(capsys):
     inbox, folder, mailbox = {"runs": [], "groups": {}}, mock.Mock(), mock.Mock()
     mailbox.poll.side_effect = inbox, None, None, KeyboardInterrupt
     folder.keep_inbox.side_effect = held_files.FileInUse("held"), None
+    folder.key_file.read_bytes.return_value = b"key"
     with pytest.raises(KeyboardInterrupt):
         _Loop(mock.Mock(), folder, mailbox, mock.MagicMock(), "key", mock.Mock(), mock.MagicMock()).run()
     assert folder.keep_inbox.call_args_list == [mock.call(inbox)] * 2

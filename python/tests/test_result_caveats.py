@@ -86,10 +86,16 @@ def test_a_forest_plot_warns_of_another_suffix_and_has_ticks_near_its_ends(sites
 
 
 @pytest.mark.parametrize(("run", "file", "hint"), [
-    (2, "a.csv", "run show 2 --format csv"), (2, "a.svg", "dashboard"), (4, "a.svg", "dashboard")])
+    (2, "a.csv", "run show 2 --format csv"), (2, "a.svg", "dashboard")])
 def test_an_export_says_where_the_other_tables_and_plots_are(state, run, file, hint):  # noqa: F811
     with pytest.raises(anabranch.AnabranchError, match=hint):
         anabranch.Runs(state).export(run, state / file)
+
+
+@pytest.mark.filterwarnings("ignore:the grid of times is coarse")
+def test_stored_curves_are_exported_as_a_plot(state):  # noqa: F811
+    anabranch.Runs(state).export(4, state / "a.svg")
+    assert "probability of survival" in (state / "a.svg").read_text("utf-8")
 
 
 @pytest.mark.parametrize("criterion, is_scored", [({"min": 18}, False), ({"min": 18, "missing": True}, True)])
