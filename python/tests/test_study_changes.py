@@ -4,6 +4,7 @@
 import pathlib
 import shutil
 import types
+from xml.etree import ElementTree
 
 import pytest
 from test_consent import asked  # noqa: F401
@@ -14,6 +15,7 @@ from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.site import FILE, QuestionSite
 from anabranch._questions.studies.definition import Study
 from anabranch._questions.studies.results import StudyResult
+from anabranch._researcher.analyses import export_beside
 from anabranch._site import provenance, study_approvals
 from anabranch._site.data_digest import DataDigests
 from anabranch._site.gate import RUNNING
@@ -76,6 +78,18 @@ def test_a_stored_study_opens():
     assert (result["older"].nobs, result["summary"]["count"]["age"], result["check"]["rows"]["main"]) == (
         385, 896, 71)
     assert list(result.errors) == ["absent"] and "==== curves\nKaplan-Meier" in str(result)
+
+
+def test_the_export_has_a_plot_of_each_column_and_a_chart_for_each_flow(tmp_path):
+    export_beside(documents.read(STORED / "result.json"), tmp_path)
+    texts = {file.relative_to(tmp_path).as_posix(): list(ElementTree.parse(file).getroot().itertext())
+             for file in tmp_path.rglob("*.svg")}
+
+    assert {"rows per unit", "40", "80"} <= set(texts["analyses/summary/column-1.svg"])
+    assert {"treated", "0", "1"} <= set(texts["analyses/summary/column-2.svg"])
+    assert "Used in older: 385 rows" in texts["flow.svg"]
+    assert texts["flow.svg"].count("In the tables: 920 rows") == 2
+    assert "absent,\"east, north" in (tmp_path / "analyses.csv").read_text("utf-8")
 
 
 def test_a_stored_approval_still_covers_its_study(asked):  # noqa: F811
