@@ -23,6 +23,7 @@ import threading
 import time
 import unittest
 import zipfile
+from collections.abc import Sequence
 from typing import Any
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
@@ -34,8 +35,8 @@ PAGE = (ROOT / "docs/your-own-model.md").read_text(encoding="utf-8")
 INSTALL, TABLES, SERVE, INVITE, SITE_INSTALL, JOIN, EXPORT, BACK, SIMULATE = re.findall(
     r"```sh\n(.*?)```", PAGE, re.S)
 SCRIPTS = dict(re.findall(r"`(\w+\.py)`(?:(?!```|\.py`).)*```python\n(.*?)```", PAGE, re.S))
-NEW_APP, SERVE_RUNS, INVITE_SITES, START_SITE, SUBMIT, APPROVE, FOLLOW, COMPARE = re.findall(
-    r"```sh\n(.*?)```", (ROOT / "docs/tutorial.md").read_text(encoding="utf-8"), re.S)
+(DEMO, SERVE_RUNS, INVITE_SITES, START_SITE, ANALYZE, CONFIRM, SUBMIT, APPROVE, FOLLOW, COMPARE,
+ NEW_APP) = re.findall(r"```sh\n(.*?)```", (ROOT / "docs/tutorial.md").read_text(encoding="utf-8"), re.S)
 HOST = socket.gethostname().lower()  # a proxy is never used for the name localhost
 PATIENCE = 900  # seconds
 ROUNDS = 20
@@ -232,39 +233,48 @@ for site in "hospital-1", "hospital-2":
         self.operator.run(third)
         machines = self.direct, self.proxied, self.site("hospital-3")
         self.send(machines[2], "hospital-3.invite")
-        self.assertEqual(len(re.findall(r"(?m)^site-\d +\d+ +0\.[7-9]", self.operator.run(NEW_APP))), 3)
-        self.operator.run(SUBMIT)
+        demo = self.operator.start(f"exec {DEMO}")
+        demo.await_output("in a second terminal")
+        demo.process.terminate()
+        demo.finish()
         with Firewall(self.advertised, self.bound):
-            sites = [self.approve(site, number) for number, site in enumerate(machines, 1)]
-            review, _, confirm = APPROVE.splitlines()
-            for machine, site in zip(machines, sites, strict=True):
-                site.await_output("keys await confirmation")
-                shown = machine.run(f"cd study; {review}")
-                command, = re.findall(confirm.replace("FINGERPRINT", r"\w+"), shown)
-                machine.run(f"cd study; {command}")
-            self.assertRegex(self.operator.run(FOLLOW), "final version +10")
+            sites = [self.start_site(machine) for machine in machines]
+            study = self.operator.start(ANALYZE)
+            self.decide(machines, sites, "keys await confirmation", CONFIRM)
+            self.assertIn(study.finish().partition("==== ")[2], demo.output)
+            self.assertIn("==== older", study.output)
+            self.operator.run(SUBMIT)
+            self.decide(machines, sites, "awaits approval", APPROVE)
+            self.assertRegex(self.operator.run(FOLLOW), "final version +5")
             compared = self.operator.run(COMPARE)
-            self.assertRegex(compared, r"\n1 +risk +finished +10 +16 .*\n2 .* 5 +64 ")
+            self.assertRegex(compared, r"\n2 +risk +finished +5 +0\.05 .*\n3 .* 5 +0\.2 ")
             self.assertRegex(compared, r"\nrow,probability\n1,0\.\d+\n2,")
             for site in sites:
-                site.await_output(r"run 2 \(risk\): finished")
+                site.await_output(r"run 3 \(risk\): finished")
                 site.process.terminate()
                 site.finish()
         self.operator.run("""python -c '
 import glob, numpy, safetensors.numpy
 exported = safetensors.numpy.load_file("result/final.safetensors")
-one, other = map(numpy.load, glob.glob("../hospital-[12]/study/site-state/runs/2-*/model.npz"))
+one, other = map(numpy.load, glob.glob("../hospital-[12]/study/site-state/runs/3-*/model.npz"))
 assert exported and all((kept[name] == exported[name]).all() for name in exported
                         for kept in (one, other))'""")
+        self.assertEqual(len(re.findall(r"(?m)^site-\d +\d+ +0\.[7-9]", self.operator.run(NEW_APP))), 3)
 
-    def approve(self, machine: Machine, number: int) -> Process:
-        shutil.copytree(self.operator.folder / f"risk/sites/site-{number}", machine.folder / "study")
-        site = machine.start("cd study; exec " + START_SITE.replace("hospital-1", f"../hospital-{number}"))
-        site.await_output("awaits approval")
-        review, approve, _ = APPROVE.splitlines()
-        command, = re.findall(approve.replace("SHA256", r"\w+"), machine.run(f"cd study; {review}"))
-        machine.run(f"cd study; {command}")
-        return site
+    def start_site(self, machine: Machine) -> Process:
+        name = machine.folder.name
+        (machine.folder / "study").mkdir()
+        for file in "site.yaml", "train.csv", "test.csv":
+            shutil.copy(self.operator.folder / "demo/sites" / name / file, machine.folder / "study")
+        return machine.start("cd study; exec " + START_SITE.replace("hospital-1", f"../{name}"))
+
+    def decide(self, machines: Sequence[Machine], sites: list[Process], awaited: str, commands: str) -> None:
+        """Runs the review at each site, and the command that it prints."""
+        review, decision = commands.splitlines()
+        for machine, site in zip(machines, sites, strict=True):
+            site.await_output(awaited)
+            command, = re.findall(re.sub(r"\w+$", r"\\w+", decision), machine.run(f"cd study; {review}"))
+            machine.run(f"cd study; {command}")
 
     def check_other_clients_of_the_proxy(self) -> None:
         follow = ("python -c 'import anabranch, readmission as r; "

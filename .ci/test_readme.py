@@ -1,78 +1,86 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Runs the README's study as it is written, in an empty environment. It borrows this Python's PyTorch."""
+"""Runs the README's study as it is written, in an empty environment without PyTorch and pandas."""
 
-import copy
-import hashlib
+import os
 import pathlib
 import re
-import runpy
-import struct
+import signal
 import tempfile
-import types
 import unittest
+import urllib.request
 
-import torch
-from safetensors.torch import load_file
-from test_install import ROOT, Machine
+import numpy as np
+import pandas as pd
+import statsmodels.formula.api as smf
+from safetensors.numpy import load_file
+from test_install import ROOT, Machine, Process
 
 README = (ROOT / "README.md").read_text(encoding="utf-8")
-FIRST, SUBMIT, TRAIN = re.findall(r"```sh\n(.*?)```", README, re.S)[:3]
-EXTRA, SEED = {"hidden": "16"}, 42
-ASK = types.SimpleNamespace(learning_rate=0.05, momentum=0.9, batch_size=20, each_epoch=lambda *kept: [0])
+FIRST, AGAIN = re.findall(r"```sh\n(.*?)```", README, re.S)[:2]
+SHOWN, = re.findall(r"```text\n(.*?)```", README, re.S)
+ROUNDS, LEARNING_RATE, BATCH_SIZE = 5, 0.05, 50
 
 
-def seed_of(site, number):
-    """A site's seed in a round: the plan's, which is an output of SplitMix64, hashed with the site's name."""
-    z = (SEED + (number + 1) * 0x9E3779B97F4A7C15) % 2**64
-    for shift, factor in (30, 0xBF58476D1CE4E5B9), (27, 0x94D049BB133111EB), (31, 1):
-        z = (z ^ z >> shift) * factor % 2**64
-    return int.from_bytes(hashlib.sha256(struct.pack(">Q", z) + site.encode()).digest()[:8], "big") % 2**63
-
-
-def plain_fedavg(code, sites):
-    """The template's ten rounds with the run's seeds, without Anabranch."""
-    torch.manual_seed(SEED)
-    model, total = code["make_model"](EXTRA), sum(len(y) for _, y in sites.values())
-    for number in range(1, 11):
-        mean = dict.fromkeys(model.state_dict(), 0)
-        for site, (x, y) in sites.items():
-            torch.manual_seed(seed_of(site, number))
-            code["fit"](own := copy.deepcopy(model), ASK, x, y)
-            mean = {name: mean[name] + each * len(y) / total for name, each in own.state_dict().items()}
-        model.load_state_dict(mean)
-    return model.eval()
-
-
-def weights(model):
-    return {name: each for name, each in model.state_dict().items() if each.is_floating_point()}
+def plain_fedavg(tables):
+    """The app's training without Anabranch. The last weight is the bias."""
+    model, total = np.zeros(5), sum(map(len, tables))
+    for _ in range(ROUNDS):
+        mean = np.zeros(5)
+        for table in tables:
+            x = np.column_stack([(table.age - 60) / 20, table.sex == "M", np.log(table.creatinine) / 0.4,
+                                 table.treated, np.ones(len(table))])
+            own = model.copy()
+            for rows in np.arange(len(table)).reshape(-1, BATCH_SIZE):
+                errors = 1 / (1 + np.exp(-x[rows] @ own)) - table.died.to_numpy()[rows]
+                own -= LEARNING_RATE * x[rows].T @ errors / BATCH_SIZE
+            mean += own * len(table) / total
+        model = mean
+    return model
 
 
 class ReadmeTest(unittest.TestCase):
     def test_it_has_at_most_a_thousand_words(self) -> None:
         self.assertLessEqual(len(README.split()), 1000)
 
-    def test_its_commands_lead_to_a_finished_run_and_predictions(self) -> None:
+    def test_its_commands_give_the_pooled_results_and_leave_no_process(self) -> None:
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        machine, (install, *serve) = Machine(self, folder / "home"), FIRST.splitlines()
-        self.assertTrue(install.endswith(" torch"))
-        machine.install(f"python3 -m venv venv; . venv/bin/activate; cd '{ROOT}'; {install[:-len(' torch')]}")
-        machine.start("\n".join(serve)).await_output(r"(?m)^runs ")
-        # The shell stays, as a terminal does, so that the test ends its sites with it.
-        terminal = machine.start(f"cd study\n{SUBMIT}{TRAIN}echo done\nsleep infinity")
-        terminal.await_output(r"(?m)^done$")
-        self.assertRegex(terminal.output, r"(?m)^state +finished")
-        app = machine.folder / "study/risk"
-        code = runpy.run_path(str(app / "app.py"))
-        x, _ = code["read_rows"](app / "sites/site-3/test.csv")
-        risks = torch.tensor([float(risk) for risk in re.findall(r"(?m)^\d+,([\d.e-]+)$", terminal.output)])
-        model = code["make_model"](EXTRA).eval()
-        model.load_state_dict(load_file(app.parent / "result/final.safetensors"), strict=False)
-        torch.testing.assert_close(risks, model(x).sigmoid(), rtol=0, atol=1e-5)
+        machine, (install, start) = Machine(self, folder / "home"), FIRST.splitlines()
+        machine.install(f"python3 -m venv venv; . venv/bin/activate; cd '{ROOT}'; {install}")
+        borrowed, = machine.folder.glob("venv/lib/python*/site-packages/pytorch.pth")
+        borrowed.unlink()
+        demo = machine.start(f"exec env --default-signal=INT {start}")  # a background job ignores Ctrl-C
+        demo.await_output("in a second terminal")
+        self.assertNotRegex(demo.output, "warning|anabranch:")
+        for line in SHOWN.splitlines():
+            self.assertRegex(demo.output, " +".join(".*" if word == "..." else re.escape(word)
+                                                    for word in line.split()))
+        link = re.findall(r"dashboard is at (\S+)", demo.output)[-1]
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(link) as page:
+            self.assertEqual(page.status, 200)
+        self.check_results(machine, demo)
+        self.assertIn("run 4 finished", machine.run(AGAIN))
 
-        self.assertIn("with masks between sites", (app.parent / "result/report.html").read_text("utf-8"))
-        sites = {site.name: code["read_rows"](site / "train.csv") for site in app.glob("sites/site-?")}
-        # Only the rounding of each mean differs. Other seeds give differences of about 0.03.
-        torch.testing.assert_close(weights(model), weights(plain_fedavg(code, sites)), rtol=0, atol=1e-4)
+        os.killpg(demo.process.pid, signal.SIGINT)
+        demo.finish(128 + signal.SIGINT)
+        remaining = [each for each in pathlib.Path("/proc").glob("[0-9]*")
+                     if os.path.realpath(each / "cwd").startswith(str(machine.folder))]
+        self.assertEqual(remaining, [])
+
+    def check_results(self, machine: Machine, demo: Process) -> None:
+        tables = [pd.read_csv(file) for file in machine.folder.glob("demo/sites/*/train.csv")]
+        pooled = pd.concat(tables)
+        for name, age in ("main", 18), ("older", 65):
+            cohort = pooled[pooled.age >= age]
+            fit = smf.logit("died ~ treated + age + sex + np.log(creatinine)", cohort).fit()
+            printed = re.search(rf"(?s)==== {name}\n.*?\ntreated\S+ +(\S+) +(\S+)", demo.output)
+            np.testing.assert_allclose([float(each) for each in printed.groups()],
+                                       [fit.params["treated"], fit.bse["treated"]], rtol=1e-3)
+
+        machine.run("cd demo; anabranch run export 2 --output result")
+        result = machine.folder / "demo/result"
+        self.assertIn("with masks between sites", (result / "report.html").read_text("utf-8"))
+        model = load_file(result / "final.safetensors")
+        np.testing.assert_allclose([*model["weights"], *model["bias"]], plain_fedavg(tables), atol=1e-5)
 
 
 if __name__ == "__main__":

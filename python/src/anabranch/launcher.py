@@ -22,7 +22,7 @@ lazy from anabranch._simulation.server import jvm
 lazy from anabranch._simulation.server._java_locale import with_unicode_paths
 
 MAIN = "anabranch.cli.Anabranch"
-_SERVER_COMMANDS = "serve", "run-manager", "run", "simulate", "quickstart"
+_SERVER_COMMANDS = "serve", "run-manager", "run", "simulate", "quickstart", "demo"
 # The commands with JVM flags of their own, which are in jvm-WORKLOAD.options.
 _WORKLOADS = dict.fromkeys(("serve", "run-manager", "opener"), "serve") | dict.fromkeys(
     ("invite", "config", "topics", "clients", "keys", "jar", "doctor", "rounds", "pause", "resume", "finish",

@@ -16,8 +16,8 @@ from anabranch._base.printable import printable
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 # Each is a function in this module of the package, which is imported only when it is needed.
-COMMANDS = {"new": "app_commands", "simulate": "app_commands", "run": "run_command", "site": "site_command",
-            "sign": "app_commands", "predict": "predict_command"}
+COMMANDS = {"demo": "demo_command", "new": "app_commands", "simulate": "app_commands", "run": "run_command",
+            "site": "site_command", "sign": "app_commands", "predict": "predict_command"}
 _format_warning = warnings.formatwarning
 
 

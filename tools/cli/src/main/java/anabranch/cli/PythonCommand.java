@@ -12,6 +12,7 @@ import picocli.CommandLine.Command;
 @Command
 record PythonCommand(String name) implements Callable<Integer> {
   static void addAllTo(CommandLine root) {
+    add(root, "demo", "Run a first study with a server and three sites on this machine.");
     add(root, "new", "Write a working app to start from.");
     add(root, "simulate", "Run an app on this machine, with simulated sites.");
     add(root, "run", "Submit, list, show, compare, stop, export and delete runs.");
