@@ -28,9 +28,9 @@ from anabranch._researcher import comparison
 from anabranch._researcher.audit_rows import printed_rows
 from anabranch._researcher.client import VARIABLE, Runs
 from anabranch._researcher.manager import is_serving
-from anabranch._researcher.remote_dashboard import RemoteDashboard
 from anabranch._researcher.run import ENDED, FETCHERS, UNANSWERED, VERSIONS, Run, read_run
 from anabranch.errors import AnabranchError
+lazy from anabranch._researcher.remote_dashboard import RemoteDashboard
 
 Given = argparse.Namespace
 
