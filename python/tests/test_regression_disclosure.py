@@ -50,7 +50,8 @@ def seen(sites, given):
         problem = refusal
     else:
         problem = None
-    return sums[["numbers of rows" in about for about, _ in sums].index(True):], problem
+    first = next((index for index, (about, _) in enumerate(sums) if "numbers of rows" in about), 0)
+    return sums[first:], problem
 
 
 def few(rows, count):
@@ -130,6 +131,14 @@ def test_such_a_fit_would_show_the_outcome():
     sites = hospitals(inches=inches)
     shown = fitted(sites, with_terms(GLM, "height", "inches"), NO_LIMITS).predict(sites["a"][:1])
     assert abs(shown[0] - sites["a"]["cost"][0]) < sites["a"]["cost"].std() / 20
+
+
+def test_a_huge_weight_at_a_tiny_site_is_refused_before_any_sum_has_it():
+    sites = hospitals(w=lambda rows: 1 + rows.row % 3)
+    sites["e"] = sites["a"][:2].assign(w=[1e6, 1])
+    sums, refusal = seen(sites, GLM | {"weights": "w"})
+    assert not [about for about, _ in sums if "products" in about or "squares" in about]
+    assert "one row has nearly all of the weights in 'w'" in str(refusal)
 
 
 def test_the_leverage_counts_the_weights_and_survives_collinear_terms():

@@ -55,6 +55,8 @@ def weighted(program: Callable[[Analysis, Rows, Limits], Program[Document]], ana
              limits: Limits, describes: bool = True) -> Program[Document]:
     """Runs the program on weighted rows. describes: whether the fit gets the balance and the overlap"""
     if not is_needed(analysis):
+        if column := analysis.weight_column:
+            yield from heavy_rows.require_no_overwhelming(column, rows[column], limits)
         return (yield from program(analysis, rows, limits))
     rows, scores, found = rows.by_cluster(analysis), None, Document()
     if analysis.propensity:

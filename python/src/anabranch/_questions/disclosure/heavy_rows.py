@@ -29,6 +29,15 @@ def unit_of(weights: Array, limits: Limits) -> Program[float]:
     return float(powers[max(int((~is_few).sum()) - 1, 0)])
 
 
+def require_no_overwhelming(name: str, weights: Array, limits: Limits) -> Program[None]:
+    """The check of leverage refuses such a row too, but only after a sum that consists of its terms."""
+    if limits.pooled > 1:
+        guard, unit = HeavyRows(limits, "limit the largest weights"), (yield from unit_of(weights, limits))
+        if (yield from guard.outweighed([weights / unit], leverage.HIGHEST))[0]:
+            raise RefusalError(f"one row has nearly all of the weights in {name!r}, so the weighted sums "
+                               "would show it", guard.remedy)
+
+
 @dataclasses.dataclass(frozen=True)
 class HeavyRows:
     """Its methods take the site's weights in the unit of `unit_of`.
