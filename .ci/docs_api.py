@@ -25,7 +25,7 @@ SECTIONS = {
     "Publishing and reading models": ["publish", "follow", "ModelVersion", "export_adapter", "Invitation"],
     "Managing runs": ["Runs", "Run", "load_export", "ExportedRun"],
     "Analyses": ["simulate_analysis", "replay_analysis", "AnalysisResult", "RegressionResult",
-                 "PenalizedResult", "SurvivalResult", "BoostingResult"],
+                 "PenalizedResult", "SurvivalResult", "BoostingResult", "StudyResult"],
     "Privacy": ["PrivacyFloor", "dp_sgd"],
     "Client methods": ["ClientMethod", "MethodRound", "methods.Grid"],
     "Errors": ["AnabranchError", "AnabranchWarning"],

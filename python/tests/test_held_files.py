@@ -85,11 +85,11 @@ def test_missing_rights_are_reported_without_waiting(hold, monkeypatch, tmp_path
         state.save()
 
 
-def test_a_standing_site_outlasts_a_held_file_and_then_saves_its_inbox(capsys):
+def test_a_standing_site_outlasts_a_held_file_and_then_saves_its_inbox(capsys, monkeypatch):
     inbox, folder, mailbox = {"runs": [], "groups": {}}, mock.Mock(), mock.Mock()
     mailbox.poll.side_effect = inbox, None, None, KeyboardInterrupt
     folder.keep_inbox.side_effect = held_files.FileInUse("held"), None
-    folder.key_file.read_bytes.return_value = b"key"
+    monkeypatch.setattr("anabranch._site.service.OutdatedStudies", mock.MagicMock())
     with pytest.raises(KeyboardInterrupt):
         _Loop(mock.Mock(), folder, mailbox, mock.MagicMock(), "key", mock.Mock(), mock.MagicMock()).run()
     assert folder.keep_inbox.call_args_list == [mock.call(inbox)] * 2

@@ -19,7 +19,7 @@ from anabranch._protocol.transport.console import Console
 from anabranch._protocol.wire.records import Fields
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.disclosure.seat import Seat
-from anabranch._questions.totals.exchange import IS_LAST, client_for, of_totals
+from anabranch._questions.totals.exchange import IS_LAST, NO_RESULT, client_for, of_totals
 from anabranch._questions.totals.program import Program, Replay
 from anabranch._questions.totals.sum_log import FILE as SUMS
 from anabranch._questions.totals.sum_reader import Sums
@@ -28,7 +28,6 @@ from anabranch._training.client.sent_log import SentLog
 from anabranch.errors import AnabranchError, SitOut
 
 FILE = "analysis.json"
-NO_RESULT = "anabranch.no-result"  # a metric of the last sum, for which the server lets the run fail
 INCOMPLETE = "the run was ended before its sums were complete"
 
 type Ask = Callable[[Limits], Program[Document]]

@@ -22,8 +22,8 @@ from anabranch._protocol.wire.records import Fields
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.evaluations.outcomes import Outcomes, binary_outcomes
 from anabranch._questions.evaluations.program import program
-from anabranch._questions.site import NO_RESULT, QuestionSite
-from anabranch._questions.totals.exchange import IS_LAST, of_totals, without_totals
+from anabranch._questions.site import QuestionSite
+from anabranch._questions.totals.exchange import IS_LAST, NO_RESULT, of_totals, without_totals
 from anabranch._questions.totals.sum_reader import Sums
 from anabranch._questions.totals.sums_handler import SumsHandler, has_sums
 from anabranch._training.client.client import Client

@@ -28,6 +28,7 @@ from anabranch.publish import _Recorder, _write_vectors, describe, first_version
 
 MAX_SITES = 256
 IS_LAST = "anabranch.last-round"  # a metric that ends the run
+NO_RESULT = "anabranch.no-result"  # a metric of the last sum, for which the server lets the run fail
 # The settings that cannot change a sum.
 ALLOWED = ("protection.kind", "protection.scheme", "protection.opening-deadline", "round.deadline",
            "round.max-deadline", "kafka.keep-updates")

@@ -25,8 +25,7 @@ from anabranch._protocol.transport.console import PROTECTIONS, Console
 from anabranch._protocol.transport.shared_job import Connection, Message, connection_to
 from anabranch._protocol.wire.records import Fields
 from anabranch._protocol.wire.signature import Signer
-from anabranch._questions.site import NO_RESULT
-from anabranch._questions.totals.exchange import IS_LAST, of_totals
+from anabranch._questions.totals.exchange import IS_LAST, NO_RESULT, of_totals
 from anabranch._questions.totals.sum_log import FILE, SumLog, digest_of
 from anabranch._questions.totals.sum_reader import Sums
 from anabranch._training.client.client import downloaded
