@@ -16,19 +16,17 @@ OPT_INS = "  train: rows.csv\nanalyses: {train: {table1: [sex, ward, cost]}}\nwh
 TABLE = {"kind": "table1", "group": "sex", "columns": ["ward"],
          "categories": {"sex": ["F", "M"], "ward": ["medical", "surgical", "burns"]},
          "where": {"cost": {"below": pd.concat(SITES.values())["cost"].max()}}}
-# A launch command whose process stops once, before it sends a certain step for the given time.
+# A launch command whose process stops once, before it sends a certain step after so many sums.
 HOLDS = """
 import pathlib, runpy, sys, time
 from anabranch._questions.site import QuestionSite
 
-step, times, marker = sys.argv[1], int(sys.argv[2]), pathlib.Path(__file__).with_name("holding")
-answer, seen = QuestionSite.answer, set()
+step, least, marker = sys.argv[1], int(sys.argv[2]), pathlib.Path(__file__).with_name("holding")
+answer = QuestionSite.answer
 
 def hold(self, plan, sums, received):
     found = answer(self, plan, sums, received)
-    if step in self._replay.request.about:
-        seen.add(len(sums))
-    if len(seen) == times and not marker.exists():
+    if step in self._replay.request.about and len(sums) >= least and not marker.exists():
         marker.touch()
         time.sleep(600)
     return found
@@ -37,7 +35,8 @@ QuestionSite.answer, sys.argv = hold, sys.argv[4:]
 runpy.run_module(sys.argv[0], run_name="__main__")
 """
 # The first two have sent their pads and have yet to use them, and the judge has yet to remove its own.
-STEPS = {"first": ("hidden differences", 1), "second": ("hidden differences", 4), "third": ("which cells", 8)}
+STEPS = {"first": ("hidden differences", 0), "second": ("hidden differences", 12),
+         "third": ("which cells", 17)}
 
 
 def test_kills_of_the_sites_and_the_server_during_tests_keep_the_result(tmp_path):
