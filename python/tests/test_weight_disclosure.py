@@ -6,7 +6,7 @@ from unittest import mock
 import analysis_sites
 import numpy as np
 import pytest
-from analysis_sites import fitted
+from analysis_sites import fitted, memories_of, pd
 from treatment_study import CATEGORIES, pooled, propensity, tables
 
 from anabranch._base.shareable import RefusalError
@@ -121,3 +121,26 @@ def test_a_marginal_risk_does_not_show_a_few_events():
 
     with pytest.raises(RefusalError, match="died at treated = 1"):
         fitted(sites, DEATH | {"marginal": "treated"})
+
+
+@pytest.mark.parametrize("categories", [{}, {"treated": [0, 1]}])
+@pytest.mark.parametrize("seed", range(3))
+def test_an_arm_of_the_balance_keeps_its_distance_from_that_of_a_table(seed, categories, tmp_path):
+    """The criterion excludes eight rows, of which three are treated."""
+    random, sites = np.random.default_rng(seed), {}
+    for name, young in ("east", [0, 0, 1]), ("north", [0, 0, 1]), ("west", [0, 1]):
+        rows = pd.DataFrame({"age": [17] * len(young) + random.integers(18, 90, 150).tolist(),
+                             "treated": young + random.integers(0, 2, 150).tolist()})
+        rows.assign(died=random.integers(0, 2, len(rows))).to_csv(tmp_path / f"{name}.csv", index=False)
+        sites[name] = tmp_path / f"{name}.csv"
+    table = fitted(sites, {"kind": "table1", "group": "treated", "columns": ["age"],
+                           "categories": {"treated": [0, 1]}}, memories=memories_of(sites, tmp_path))
+    model = fitted(sites, {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["treated"],
+                           "where": {"age": {"min": 18}}, "categories": categories,
+                           "weights": {"propensity": {"treatment": "treated", "terms": ["age"]}}},
+                   memories=memories_of(sites, tmp_path))
+
+    arms = pd.concat(map(pd.read_csv, sites.values())).groupby("treated").size().to_numpy()
+    assert table.nobs == arms.sum()
+    untreated, treated = arms - model.effective_sizes["rows"]
+    assert untreated == 5 and 3 + 5 <= treated <= 3 + 10

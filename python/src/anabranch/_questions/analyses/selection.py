@@ -11,6 +11,7 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._questions.analyses.definition import BOOSTING, GLM, TABLE_ONE, Analysis
+from anabranch._questions.analyses.marginal import levels_of
 from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.disclosure import cohort, row_sets
 from anabranch._questions.disclosure.cohort import Cohort, Groups, Selection
@@ -74,7 +75,7 @@ def selected(analysis: Analysis, rows: Rows, limits: Limits, is_fitted: bool = F
         analysis = analysis.at_sites([each for each in seat.sites if each not in empty])
         rows = rows.at_site(analysis, seat.name or "")
     names = analysis["columns"] if analysis.kind == TABLE_ONE else []
-    found = yield from cohort.select(own, limits, _groups(analysis, rows), [
+    found = yield from cohort.select(own, limits, None if is_fitted else _groups(analysis, rows), [
         cohort.Column(name, _has_value(analysis, name),
                       functools.partial(lambda each: ~np.isnan(each), rows[name]))
         for name in names])
@@ -100,9 +101,11 @@ def selected(analysis: Analysis, rows: Rows, limits: Limits, is_fitted: bool = F
 
 
 def _groups(analysis: Analysis, rows: Rows) -> Groups | None:
-    if not (group := analysis.options.get("group")):
+    """The arms of a propensity model count too, because its balance describes each."""
+    if not (group := analysis.options.get("group") or (analysis.propensity or {}).get("treatment")):
         return None
-    values = analysis.categories[group]
+    values, indices = levels_of(analysis, group), (
+        rows[group] if group in analysis.categories else rows.indicator(group))
 
     def conditions(part: Sequence[int]) -> list[str]:
         if group == SITE:
@@ -110,7 +113,7 @@ def _groups(analysis: Analysis, rows: Rows) -> Groups | None:
         return [row_sets.condition(analysis.preparation, group,
                                    {"in": sorted(values[each] for each in part)})]
 
-    return Groups(len(values), rows[group].astype(np.int32), conditions)
+    return Groups(len(values), indices.astype(np.int32), conditions)
 
 
 def _kept(rows: Rows, names: Sequence[str], found: Selection) -> dict[str, np.ndarray]:
