@@ -127,6 +127,7 @@ def test_a_result_says_that_a_table_has_changed_until_the_study_is_repeated(stud
     assert "has changed" not in study.command("operator", *blocks("sh")[1].split()[1:])
     first, again = study.runs.analysis(1), study.runs.analysis(study.runs.list()[-1])
     assert again["main"].nobs < first["main"].nobs and approvals(study) == [1, 1, 1]
+    assert study.runs.list()[-1]._shares_job()
 
 
 @pytest.mark.full

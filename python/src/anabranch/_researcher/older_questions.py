@@ -18,15 +18,15 @@ from anabranch._questions.totals.exchange import ALLOWED
 from anabranch._questions.totals.prepared_query import read_query
 from anabranch._questions.totals.query import LAYOUT
 from anabranch._researcher.run import Run
-from anabranch._researcher.submission import App, Submission, Weights
+from anabranch._researcher.submission import OF_ROUNDS, App, Submission, Weights
 from anabranch.errors import AnabranchError
 
 
 def ask_again(run: Run, submission: Submission, weights_of: Callable[[str], Weights]) -> int:
     """Returns the id of a new run with the same question and settings. weights_of: takes RUN:VERSION"""
-    # The server has set the counts of sites, and sets them anew.
+    # The server has set the counts of sites, and those of rounds unless the run has. It sets them anew.
     settings: Mapping[str, str] = {key: value for key, value in run.settings.items()
-                                   if key in ALLOWED}
+                                   if key in ALLOWED and not (key in OF_ROUNDS and run._shares_job())}
     if run.task == "evaluation" and is_app(run.code):
         if not re.fullmatch(r"\d+:\w+", label := str(run.start_from)):
             raise AnabranchError(f"run {run.id} evaluates the file {label}, which it has not stored: stop "
