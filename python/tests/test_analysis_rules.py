@@ -32,7 +32,9 @@ CONSENTING = Limits(shows_own=True)  # only one site has a burns ward
 
 @pytest.mark.parametrize("analysis, message", [
     (GLM | {"kind": "anova"}, "kind is 'anova', but must be one of glm, cox"),
-    (GLM | {"ofset": "x"}, r"no key 'ofset' \(it has offset\)"),
+    (GLM | {"ofset": "x"}, r"no key 'ofset' \(did you mean offset\?\)"),
+    (GLM | {"outcome": None, "outcom": "died"}, "needs the key outcome, and has 'outcom'"),
+    (GLM | {"missing": {"impute": 2}}, "^missing.impute is '2', but must be a whole number"),
     (GLM | {"family": None}, "needs the key family"),
     (GLM | {"terms": {"age", "ward"}}, "must be a list of names"),
     (GLM | {"terms": ["age", "Age", "ward"]}, "two spellings"),

@@ -305,7 +305,7 @@ def test_the_review_says_what_the_weights_are_computed_from():
     (DEATH | {"weights": {"treatment": "treated"}}, "must be a column, or a model such as"),
     (DEATH | {"weights": {"propensity": {"terms": ["age"]}}}, "weights.propensity needs the key treatment"),
     (DEATH | propensity(estimand="atu"), "weights.propensity.estimand is 'atu', but must be one of ate"),
-    (DEATH | propensity(trimm=0.1), "has no key 'trimm' (it has trim)"),
+    (DEATH | propensity(trimm=0.1), "has no key 'trimm' (did you mean trim?)"),
     (DEATH | propensity(trim=5), "must be a number from 1e-06 to 0.25"),
     (DEATH | propensity(estimand="overlap", trim=0.1), "need no trim"),
     (DEATH | propensity(["ward", "died"]), "cannot use 'died', which follows the treatment"),

@@ -29,9 +29,13 @@ class Keys:
         self._known.append(key)
         value = self.given.get(key)
         if value is None and default is REQUIRED:
-            raise AnabranchError(f"{self._subject} needs the key {key}; see docs/analyses.md")
+            typed = difflib.get_close_matches(key, self.given.keys() - set(self._known), 1, 0.8)
+            raise AnabranchError(f"{self._subject} needs the key {key}"
+                                 f"{f', and has {typed[0]!r}' if typed else ''}; see docs/analyses.md")
         try:
             return default if value is None else convert(value)
+        except AnabranchError:  # about a key within the value
+            raise
         except ValueError as expected:
             raise AnabranchError(f"{self._prefix}{key} is {beginning_of(value)!r}, but must be "
                                  f"{expected}") from None
@@ -39,8 +43,8 @@ class Keys:
     def require_all_used(self, kind: str) -> None:
         for key in self.given.keys() - set(self._known):
             similar = difflib.get_close_matches(key, self._known, 1)
-            raise AnabranchError(f"{kind} has no key {key!r}{f' (it has {similar[0]})' if similar else ''}. "
-                                 f"Its keys are {', '.join(self._known)}")
+            hint = f" (did you mean {similar[0]}?)" if similar else ""
+            raise AnabranchError(f"{kind} has no key {key!r}{hint}. Its keys are {', '.join(self._known)}")
 
 
 def beginning_of(value: Any) -> str:
