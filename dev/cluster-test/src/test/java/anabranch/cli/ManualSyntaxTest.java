@@ -38,8 +38,9 @@ class ManualSyntaxTest {
   static Stream<Arguments> configurations() throws IOException {
     return each(page ->
         Manual.blocks(page, "yaml").stream()
-            .filter(yaml -> !yaml.startsWith("# site.yaml"))
-            .filter(yaml -> !yaml.matches("(?s)(kind|where):.*")) // a question
+            .filter(yaml -> !yaml.startsWith("# site.yaml") && !yaml.startsWith("# study.yaml"))
+            // A question, or a part of one.
+            .filter(yaml -> !yaml.matches("(?s)\\s*(kind|where|derive|summary):.*"))
             .toList());
   }
 
