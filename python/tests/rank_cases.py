@@ -2,8 +2,8 @@
 """Cases that two ranks run in step, without a broker. test_torchrun.py starts it under torchrun."""
 import contextlib
 import datetime
+import importlib
 import os
-import sys
 import time
 import unittest
 from unittest import mock
@@ -45,7 +45,7 @@ class Federation(offline_join.OfflineFederation):
                 yield Backend(self.state, mock.MagicMock, lambda *_: mock.Mock(notices=[], newest=None),
                               self._take_part)
 
-        with mock.patch.object(sys.modules["anabranch.join"], "_backend", backend):
+        with mock.patch.object(importlib.import_module("anabranch.join"), "_backend", backend):
             return anabranch.join(anabranch.Invitation("f", client=client), *args, quiet=True, **options)
 
 

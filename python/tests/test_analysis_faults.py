@@ -82,8 +82,9 @@ class Faults:
         assert run.state == "finished", run.reason
         entries = SumLog(run.folder / "sums.bin").entries
         assert len({each.previous for each in entries.values()}) == len(entries)
-        if is_random:  # its steps have one size, and the few sums of the disclosure rule have others
-            assert collections.Counter(each.size for each in entries.values()).most_common(1)[0][1] == STEPS
+        if is_random:  # its steps have one size, except for the four whose sums also have the flow of rows
+            sizes = collections.Counter(each.size for each in entries.values())
+            assert sizes.most_common(1)[0][1] == STEPS - 4
         else:
             assert self.study.runs.analysis(run)._fit == self.study.runs.analysis(self.undisturbed)._fit
         for site in SITES:  # no site has seen another sum than the server
