@@ -5,9 +5,9 @@ import pathlib
 import time
 
 import numpy as np
-import pandas as pd
 import pytest
 import statsmodels.api as sm
+from analysis_sites import pd
 from consortium import Consortium
 from table_study import confirm_keys, enroll
 from test_researchers import may_read, records
