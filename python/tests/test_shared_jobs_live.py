@@ -6,7 +6,6 @@ import time
 
 import numpy as np
 import pytest
-import statsmodels.api as sm
 from analysis_sites import pd
 from consortium import Consortium
 from table_study import confirm_keys, enroll
@@ -17,6 +16,7 @@ import anabranch
 from anabranch import AnabranchError
 from anabranch._base import documents
 
+sm = pytest.importorskip("statsmodels.api")
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")]
 ROWS = {"east": 900, "north": 150, "west": 400}
 GLM = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["age", "dose"]}
