@@ -178,3 +178,25 @@ def test_a_cause_specific_model_from_dates_is_that_of_statsmodels():
 def test_a_wrong_question_is_refused(given, message):
     with pytest.raises(AnabranchError, match=re.escape(message)):
         Analysis.of(given)
+
+
+@pytest.mark.parametrize(("until", "early"), [(30, 0), (60, 0), (30, 2)])
+def test_nobody_is_estimated_to_leave_early_if_all_are_censored_at_one_time(until, early):
+    random = np.random.default_rng(8)
+    sites = {name: pd.DataFrame({"days": np.minimum(days, 30), "died": 1 * (days < 30)})
+             for name, rows in {"east": 40, "north": 150, "west": 70}.items()
+             for days in [np.ceil(random.exponential(35, rows))]}
+    sites["north"].loc[:early - 1, ["days", "died"]] = 3, 0
+    rows = pd.concat(sites.values())
+
+    result = fitted(sites, {"kind": "kaplan-meier", "time": "days", "event": "died",
+                            "times": {"every": 1, "until": until}})
+
+    found = result.at_risk(range(until + 1)).set_index("time")
+    exact = np.array([(rows["days"] >= time).sum() for time in found.index])
+    assert (found["fewest"] <= exact).all() and (exact <= found["most"]).all()
+    if early:  # the two must not show as a difference
+        assert found["fewest"][10] < exact[10] - 5
+    else:
+        assert abs(found["estimate"][30] - exact[30]) <= 1 and not found["estimate"][31:].any()
+        assert (found["most"] - found["fewest"])[:31].max() < 25

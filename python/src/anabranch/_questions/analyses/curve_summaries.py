@@ -100,12 +100,13 @@ def restricted_means(analysis: Analysis, fit: Document, margins: Sequence[Array 
 
 def at_risk(grid: Sequence[float], fit: Document, times: Sequence[float] | None = None) -> list[Document]:
     """The rows that are followed at least until each time. Within an interval of counts, that is a range."""
-    def gone(counts: Sequence[Sequence[int]], slot: int) -> tuple[int, int]:
+    def gone(own: Document, status: str, slot: int) -> tuple[int, int]:
         """The fewest and the most rows of one status that can have left before this slot."""
-        starts = [0, *(end for end, _ in counts)]
+        counts, (first, last) = own[status], own.get(f"{status}_within", (0, math.inf))
+        starts = [first, *(end for end, _ in counts)]
         if fit["is_exact"]:
             starts = [end - 1 for end, _ in counts]
-        return (sum(count for end, count in counts if end <= slot),
+        return (sum(count for end, count in counts if min(end, last) <= slot),
                 sum(count for start, (_, count) in zip(starts, counts, strict=False) if start < slot))
 
     found = []
@@ -116,8 +117,8 @@ def at_risk(grid: Sequence[float], fit: Document, times: Sequence[float] | None 
             slot = int(np.searchsorted(grid, time))
             # A row that is counted at this slot can have left just before a time of a coarse grid.
             later = min(slot + (fit["rounded"] and time > 0), len(grid) + 1)
-            fewest = sum(gone(own[status], slot)[0] for status in ("events", "censored"))
-            most = sum(gone(own[status], later)[1] for status in ("events", "censored")) + rest * (later > 0)
+            fewest = sum(gone(own, status, slot)[0] for status in ("events", "censored"))
+            most = sum(gone(own, status, later)[1] for status in ("events", "censored")) + rest * (later > 0)
             most = own["rows"] if time > grid[-1] else most
             low, high = own["rows"] - most, own["rows"] - fewest
             guess = min(max(round(estimated[slot]), low), high) if own["shown"] and slot < len(grid) else None

@@ -29,7 +29,8 @@ class LifeTable(NamedTuple):
 
     margins: about how far the curve of these estimates can be from the exact one
     counts: the "rows", and for "events" and for "censored" the end of each interval with its exact count.
-        "shown" has the start and end of each stretch of times in which the curve is close to the exact one
+        "shown" has the start and end of each stretch of times in which the curve is close to the exact one.
+        "censored_within" has the start and end of the times with censored rows, if those are known
     """
 
     spread: Array
@@ -74,11 +75,30 @@ def life_table(cells: Array, limits: Limits) -> Program[LifeTable]:
     # Beside a few censored rows, even an estimate of the last events would give their number away.
     end = cells.shape[1] if shows_censored or len(ranges[0]) else max(counted[1], default=0)
     ranges[1] = ranges[1][ranges[1][:, 1] <= end]
-    found = yield from together(placed(*each, rows, limits)
-                                for each in zip(cells, ranges, counted, totals, strict=True))
+    whole = [0, cells.shape[1]]
+    span = (yield from _span(cells[0], ranges[0], limits)) if shows_censored else whole
+    found = yield from together(placed(*each[:-1], rows, limits, each[-1])
+                                for each in zip(cells, ranges, counted, totals, [span, whole], strict=True))
     spread = _while_at_risk(found, rows, limits.pooled)
     margins, is_close = _margins(spread, found[0].doubt, found[1].doubt, limits.pooled)
-    return _table(rows, spread, counted, totals, is_close[:end], margins)
+    table = _table(rows, spread, counted, totals, is_close[:end], margins)
+    return table if span == whole else table._replace(counts=table.counts | {"censored_within": span})
+
+
+def _span(own: Array, ranges: Array, limits: Limits) -> Program[list[int]]:
+    """Returns the start and end of the times that can have rows.
+
+    Many studies follow all patients equally long, so that nobody is censored before or after one peak. Only
+    stretches of several times are tested, because a failure would otherwise show the time of a few rows.
+    """
+    if not len(ranges):
+        return [0, len(own)]
+    (start, _), (_, end) = edges = ranges[[0, -1]]
+    is_tested = (np.diff(edges).ravel() == 1) & (np.array([start, len(own) - end]) > max(len(own) // 10, 1))
+    is_empty = np.zeros(2, bool)
+    outside = np.array([own[:start].sum(), own[end:].sum()])
+    is_empty[is_tested] = yield from limits.is_below(outside[is_tested], 1)
+    return list(np.where(is_empty, [start, end], [0, len(own)]).tolist())
 
 
 def _table(rows: int, spread: Array, ends: Sequence[Sequence[int] | Array], totals: Sequence[Array] | Array,
@@ -134,11 +154,16 @@ def _intervals(cells: Array, ranges: Sequence[Array], shows_censored: bool, limi
     return [[], steps[:max(len(steps) - 1 - int(is_tight.sum()), 0)]]
 
 
-def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: int, limits: Limits
-           ) -> Program[Placed]:
-    """Divides each interval's count among its times. The times after the last interval have no count."""
+def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: int, limits: Limits,
+           span: Sequence[int] = ()) -> Program[Placed]:
+    """Divides each interval's count among its times. The times after the last interval have no count.
+
+    span: the start and end of the times that can have rows
+    """
     edges, reached, least = np.array([0, *ends]), _before(totals), limits.pooled
     expected = _expected(ranges, len(own), least)
+    if span:
+        expected.further[:span[0]] = expected.further[span[1]:] = 0
     guess = _before(_scaled(expected, edges, reached))
     # An interval has many crowded ranges if one of three sites is small, or has a veto.
     inner = np.setdiff1d(ranges[:-1 if edges[-1] == len(own) else None, 1], edges)
