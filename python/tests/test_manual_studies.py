@@ -148,7 +148,7 @@ def test_an_amended_study_with_statistics_an_evaluation_and_a_refused_analysis(s
     study.runs.export(submitted, folder := study.folder / "amended")
     plots = {file.relative_to(folder).as_posix() for file in folder.rglob("*.svg")}
     assert all(ElementTree.parse(folder / name).getroot().tag.endswith("svg") for name in plots)
-    assert {"flow.svg", "analyses/main/forest.svg", "analyses/summary/column-2.svg",
+    assert {"flow.svg", "analyses/main/forest.svg", "analyses/summary/column-treated.svg",
             "analyses/validation/roc.svg"} <= plots
     report = (folder / "report.html").read_text("utf-8")
-    assert report.count("<svg") == len(plots) and report.count("<h3>") == 6 and "no permission" in report
+    assert report.count("<svg") == len(plots) and report.count("<h3>") == 6 and "No result: north" in report

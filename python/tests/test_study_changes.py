@@ -85,8 +85,8 @@ def test_the_export_has_a_plot_of_each_column_and_a_chart_for_each_flow(tmp_path
     texts = {file.relative_to(tmp_path).as_posix(): list(ElementTree.parse(file).getroot().itertext())
              for file in tmp_path.rglob("*.svg")}
 
-    assert {"rows per unit", "40", "80"} <= set(texts["analyses/summary/column-1.svg"])
-    assert {"treated", "0", "1"} <= set(texts["analyses/summary/column-2.svg"])
+    assert {"rows per unit", "40", "80"} <= set(texts["analyses/summary/column-age.svg"])
+    assert {"treated", "0", "1"} <= set(texts["analyses/summary/column-treated.svg"])
     assert "Used in older: 385 rows" in texts["flow.svg"]
     assert texts["flow.svg"].count("In the tables: 920 rows") == 2
     assert "absent,\"east, north" in (tmp_path / "analyses.csv").read_text("utf-8")

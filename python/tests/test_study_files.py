@@ -3,11 +3,13 @@
 
 import itertools
 import re
+from unittest import mock
 
 import numpy as np
 import pytest
 
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.studies import results
 from anabranch._questions.studies.criteria import both
 from anabranch._questions.studies.definition import MAX_ENTRIES, Study
 from anabranch._questions.studies.given import read_question
@@ -78,6 +80,9 @@ def test_a_file_from_windows_reads_the_same(tmp_path, encoding):
     ("model: main", "model: baseline", "line 16: analyses.check"),
     ("kind: statistics", "kind: app", "line 15: analyses.numbers.kind: kind is app, and a study runs no"),
     ("{age: [0, 100", "{sex: [0, 100", "line 15: analyses.numbers.histograms: histograms has 'sex'"),
+    ("[0, 100, 10]", "[100, 0]", "line 15: analyses.numbers.histograms.age: the histogram of 'age' needs"),
+    ("sex: [F, M]", "sex: [F, F]", "line 4: cohort.categories.sex: the column 'sex' needs"),
+    ("sex: [F, M]", "sex: F", "line 4: cohort.categories.sex: categories is 'F', but must be a list"),
     ("  check:", "  ../check:", "line 16: analyses.../check: '../check' cannot be the name"),
     ("  check:", "  MAIN:", "line 16: analyses.MAIN: 'MAIN' is the name of an earlier analysis"),
     ("  check:", "  main:", "line 16: main is set twice"),
@@ -121,3 +126,12 @@ def test_a_criterion_on_top_of_another_selects_the_rows_that_meet_both(criteria)
             assert rows(both("x", first, second)).tolist() == expected.tolist(), (first, second)
         except AnabranchError:
             assert not expected[:-1].any(), (first, second)
+
+
+def test_a_warning_that_analyses_share_is_given_once(tmp_path):
+    study, note = read(tmp_path), "5 to 10 further rows were left out"
+    with mock.patch.object(results.reports, "report", lambda *_: {"notes": [note]}):
+        outcome = {name: {"error": "no"} if name in ("numbers", "check") else {} for name in study.entries}
+        notes = results.report(study, {"result": outcome}, ["north"])["notes"]
+
+    assert notes[2:] == [f"baseline, main, older, plain: {note}"]

@@ -182,8 +182,10 @@ def _study(folder: pathlib.Path, study: Document) -> list[str]:
 
 
 def _result(task: str, result: Document, most: int = MAX_ROWS) -> list[str]:
-    if not result or "error" in result:
-        return [_note(result.get("error", "The folder has no decoded result."))]
+    if not result:
+        return [_note("The folder has no decoded result.")]
+    if "error" in result:
+        return [_note(f"No result: {result['error']}", "warning")]
     if task == "analysis":
         result = with_current_notes(result)
         parts = [_note(result["title"]), _pairs(result["facts"]),

@@ -16,6 +16,7 @@ from anabranch._questions.analyses.newton import Singular, inverse, product, sym
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals
 
+ALL_TERMS = "all terms"
 CANCELLATION = 1e3  # the information about a trend is a difference, which loses about this much precision
 
 
@@ -61,4 +62,4 @@ def _hypotheses(analysis: Analysis) -> list[tuple[str, list[int]]]:
     for index, (term, _) in enumerate(model):
         whole.setdefault(":".join(term), []).append(index)
     return [*single, *(each for each in whole.items() if each not in single),
-            ("all terms", list(range(len(model))))]
+            (ALL_TERMS, list(range(len(model))))]

@@ -37,6 +37,7 @@ from anabranch._questions.analyses.definition import (
     Analysis,
 )
 from anabranch._questions.analyses.distributions import LEAST_P, chi2_tail, critical_value, two_sided
+from anabranch._questions.analyses.proportional_hazards import ALL_TERMS
 from anabranch._questions.analyses.site_intercepts import without_intercepts
 from anabranch._questions.disclosure.cohort import having
 from anabranch._questions.disclosure.flow_chart import shown
@@ -368,7 +369,9 @@ def _cox(analysis: Analysis, fit: Document) -> Document:
     if "hazard_tests" in fit:
         tests["proportional_hazards"] = [
             row | {"pvalue": None if row["statistic"] is None else chi2_tail(row["statistic"], row["df"])}
-            for row in fit["hazard_tests"]]
+            for row in fit["hazard_tests"]
+            # A term with one coefficient, such as sex, would repeat the row of that coefficient.
+            if row["df"] > 1 or row["term"] in (*fit["names"], ALL_TERMS)]
         facts.append(["tests of proportional hazards", f"on the scale t / (t + {fit['time_scale']:.6g})"])
     elif "hazards" in fit:
         notes.append(APPROXIMATE_TESTS)

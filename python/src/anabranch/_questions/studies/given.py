@@ -4,11 +4,12 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import pathlib
 import re
 import warnings
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
 from anabranch._base import documents
@@ -22,7 +23,7 @@ from anabranch._questions.studies.definition import Entry, Evaluation, Study, re
 from anabranch._questions.studies.stored import STATISTICS
 from anabranch._questions.totals.prepared_query import query_of
 from anabranch._questions.totals.query import Query
-from anabranch._tables.column_spec import category_names
+from anabranch._tables.column_spec import MAX_BINS, category_names
 from anabranch._tables.keys import Keys, as_float, as_name, as_names, beginning_of, one_of
 from anabranch._tables.preparation import Preparation
 from anabranch.errors import AnabranchError, AnabranchWarning
@@ -113,6 +114,7 @@ class _Reader:
             places.setdefault((str(key),), place)
             for column in self._section(place) if key in BY_COLUMN else ():
                 places.setdefault((key, str(column)), (*place, column))
+        self._require_lists(fields, shared, own)
         with self._blaming((ANALYSES, name), places), warnings.catch_warnings(record=True) as hints:
             warnings.simplefilter("always")
             question = _evaluation(fields, models) if self._is_evaluation(own) else self._question(
@@ -120,6 +122,20 @@ class _Reader:
         for hint in hints:
             warnings.warn(f"{name}: {hint.message}", AnabranchWarning, stacklevel=5)
         return Entry(question)
+
+    def _require_lists(self, fields: Document, *stated: Mapping[str, Place]) -> None:
+        """Checks each list alone, because an error about all of them would not show where it is stated."""
+        for place in [each["categories"] for each in stated if "categories" in each]:
+            for column, values in self._section(place).items():
+                with self._blaming((*place, column), {}):
+                    listed = Keys({"categories": values}, "this column").take("categories", _values)
+                    query_of("train", {}, category_names({str(column): listed}), None, None)
+        if isinstance(fields.get("histograms"), Mapping):
+            place = next(each["histograms"] for each in reversed(stated) if "histograms" in each)
+            for column, ends in fields["histograms"].items():
+                with self._blaming((*place, column), {}):
+                    bins = Keys({"histograms": {column: ends}}, "").take("histograms", _histograms)
+                    query_of("train", bins, {}, None, None)
 
     def _question(self, fields: Document, own: Mapping[str, Mapping[Any, Any]]) -> Analysis | Query:
         kind = Keys(fields, "the analysis").take("kind", one_of((*KINDS, STATISTICS, EVALUATION)))
@@ -206,6 +222,12 @@ def _statistics(fields: Document, preparation: Preparation) -> Query:
     used = preparation.for_columns(columns).fields()
     return query_of(dataset, {name: bins.get(name) for name in numeric}, listed, used.get("derive"),
                     used.get("where"), differing)
+
+
+def _values(value: Any) -> Any:
+    if isinstance(value, (str, set, Mapping)) or not isinstance(value, Iterable):
+        raise ValueError("a list, such as [F, M]")
+    return itertools.islice(value, MAX_BINS + 1)
 
 
 def _histograms(value: Any) -> dict[str, list[float]]:

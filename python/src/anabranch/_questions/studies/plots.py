@@ -3,7 +3,9 @@
 
 from __future__ import annotations
 
+import collections
 import itertools
+import re
 from collections.abc import Sequence
 
 from anabranch._base.documents import Document
@@ -22,9 +24,17 @@ def of(task: str, result: Document) -> dict[str, str]:
         return {"losses": _losses(losses)} if (losses := result["fit"].get("losses")) else {}
     if task != STATISTICS:
         return {key: _curve(result[key], *CURVES[key]) for key in CURVES if result[key]}
-    drawn = {f"column-{number}": _categories(each) if "categories" in each else _histogram(each)
-             for number, each in enumerate(result["columns"], 1)}
+    stems = _stems([each["column"] for each in result["columns"]])
+    drawn = {stem: _categories(each) if "categories" in each else _histogram(each)
+             for stem, each in zip(stems, result["columns"], strict=True)}
     return {name: svg for name, svg in drawn.items() if svg}
+
+
+def _stems(columns: Sequence[str]) -> list[str]:
+    """They are valid on every file system, and differ even on one that ignores the case."""
+    stems = ["column-" + re.sub(r"\W+", "_", name)[:LONGEST_NAME] for name in columns]
+    uses = collections.Counter(map(str.casefold, stems))
+    return [stem + f"-{number}" * (uses[stem.casefold()] > 1) for number, stem in enumerate(stems, 1)]
 
 
 def _losses(losses: Sequence[float]) -> str:

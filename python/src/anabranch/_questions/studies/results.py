@@ -26,7 +26,7 @@ def report(study: Study, outcome: Document, sites: Sequence[str]) -> Document:
     known = {"kind": STUDY, "version": study.version, "sites": sorted(sites), "notes": []}
     if "error" in outcome:
         return known | {"error": outcome["error"]}
-    entries, notes = [], list[str]()
+    entries, notes = [], dict[str, list[str]]()  # the analyses by note
     for name, entry in study.entries.items():
         own, question = outcome["result"][name], entry.question
         if "error" in own:
@@ -38,12 +38,13 @@ def report(study: Study, outcome: Document, sites: Sequence[str]) -> Document:
         else:
             result = statistics.document_of(own, sites)
         entries.append({"name": name, "task": entry.task, "result": result})
-        notes += [f"{name} has no result: {own['error']}"] if "error" in own else []
-        notes += [f"{name}: {note}" for note in result["notes"]]
-    failed = sum("error" in each["result"] for each in entries)
+        for note in dict.fromkeys(result["notes"]):
+            notes.setdefault(note, []).append(name)
+    failed = [f"{each['name']} has no result: {each['result']['error']}"
+              for each in entries if "error" in each["result"]]
     title = f"Study of {len(entries)} {'analyses' if entries[1:] else 'analysis'}"
-    return known | {"title": title + f", {failed} without a result" * bool(failed), "analyses": entries,
-                    "notes": notes}
+    return known | {"title": title + f", {len(failed)} without a result" * bool(failed), "analyses": entries,
+                    "notes": [*failed, *(f"{', '.join(names)}: {note}" for note, names in notes.items())]}
 
 
 class _NoResultError(AnabranchError, KeyError):
@@ -59,7 +60,7 @@ class StudyResult(Mapping[str, Any]):
     Attributes:
         errors: A dict with the cause for each analysis that has no result.
         sites: The names of the study's sites.
-        notes: The warnings of all analyses, each with its name.
+        notes: The warnings, each with the names of the analyses that have it.
         outdated: The names of the sites that have reported a change of their table since the study has run.
     """
 
