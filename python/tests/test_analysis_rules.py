@@ -221,7 +221,7 @@ def test_text_stays_text_in_a_csv_file_and_a_summary(tmp_path):
     assert stored["odds ratio"].tolist() == pytest.approx(np.exp(found.params).tolist(), rel=1e-12)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("analysis", [
     GLM | {"cluster": "family", "offset": "exposure"}, COX, SHARED, CURVES, TREES,
     TREES | {"objective": "multi:softprob", "outcome": "grade", "validation_fraction": 0.1,

@@ -28,7 +28,7 @@ class ParseTest(unittest.TestCase):
 
 @unittest.skipUnless(importlib.util.find_spec("torch"), "runs with the tests that have Maven's jars")
 class PartlyTrainedTest(unittest.TestCase):
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_moments_and_step_counts_of_untrained_tensors_stand_still(self) -> None:
         def fit(model: dict[str, Any], ask: anabranch.Ask, site: Any) -> None:
             random = np.random.default_rng([ask.round, int(site[0])])

@@ -66,6 +66,7 @@ class BestVersionTest(unittest.TestCase):
                                     quiet=True, alone=False)["site-1"]
         self.assertEqual((result.best_version, result.best_score.value), (1, 0))
 
+    @pytest.mark.full
     def test_a_misspelled_metric_gets_a_warning_in_a_quiet_run(self):
         with warned() as texts:
             self.simulate(3, {"stop.metric": "heldOutSCORE"})

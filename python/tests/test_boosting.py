@@ -85,7 +85,7 @@ def test_hidden_histograms_give_the_trees_of_xgboost(objective, weight):
     assert found.losses == pytest.approx(*history["test"].values(), rel=1e-5)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("objective", OUTCOMES)
 def test_early_stopping_ends_where_xgboost_does(objective):
     sites = tables(7)
@@ -133,7 +133,7 @@ DOSES = {
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("common", [0, -999, 5])
+@pytest.mark.parametrize("common", size([-999], full=[0, -999, 5]))
 @pytest.mark.parametrize("share", [0.01, 0.1])
 @pytest.mark.parametrize("doses", DOSES)
 def test_a_column_that_is_mostly_one_value_keeps_its_resolution(doses, share, common):

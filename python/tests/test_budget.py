@@ -73,6 +73,7 @@ class BudgetTest(unittest.TestCase):
         self.assertIn("activation checkpointing", site.plan)
         self.assertEqual(site.digest, unlimited.digest)
 
+    @pytest.mark.full
     def test_mlp_with_adam_checkpoints_and_counted_samples(self) -> None:
         self.smallest("mlp", epochs=2, counted=True, factory=False, test_rows=20, proximal=0.1)
 
@@ -90,6 +91,7 @@ class BudgetTest(unittest.TestCase):
         self.assertIsNotNone(site.alone)
         self.assertLess(site.peak, 40 * 7 / 2)
 
+    @pytest.mark.full
     def test_the_copies_of_a_client_method(self) -> None:
         self.smallest("mlp", extra={"training.method": "ditto"})
 
@@ -121,6 +123,7 @@ class BudgetTest(unittest.TestCase):
         self.stopped("plain", "scoring function asked for memory that exceeds", scorer="always")
         self.stopped("plain", "scoring asked for memory that exceeds", scorer="with real outputs")
 
+    @pytest.mark.full
     def test_threads_programs_and_arrays_that_fit_are_not_hindered(self) -> None:
         self.within("convnet", 150, loop="busy", rows=2)
 

@@ -81,7 +81,7 @@ def test_memory_follows_the_selected_rows_and_not_the_table(tmp_path, suffix):
         assert long < FIXED_BYTES / 2
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_many_derived_columns_fit_the_fixed_part_of_the_estimate():
     steps = {f"step{each}": {"scale": "days", "subtract": each} for each in range(150)}
     derive = DERIVE | steps | {"total": {"sum": list(steps)}}

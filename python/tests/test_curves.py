@@ -178,7 +178,7 @@ def test_the_log_rank_test_is_stratified_by_site_and_uses_exact_times(limits):
     assert (found["statistic"], found["pvalue"], found["df"]) == pytest.approx((*test, 2), rel=1e-9)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize("limits", [Limits(), Limits(5)])
 def test_the_log_rank_test_keeps_its_level(limits):
     study = Study(200, (1, 1, 1, 1), effect=1, step=90, times={"every": 90, "until": 720}, limits=limits)

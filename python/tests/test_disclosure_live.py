@@ -39,6 +39,7 @@ STEPS = {"first": ("hidden differences", 0), "second": ("hidden differences", 12
          "third": ("which cells", 17)}
 
 
+@pytest.mark.full
 def test_kills_of_the_sites_and_the_server_during_tests_keep_the_result(tmp_path):
     with Consortium(tmp_path, by_default=True) as study:
         study.serve()

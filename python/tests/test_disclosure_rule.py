@@ -294,7 +294,7 @@ class Study:
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")
-@pytest.mark.parametrize("seed", range(size(4, full=60)))
+@pytest.mark.parametrize("seed", range(size(2, full=60)))
 def test_every_number_is_exact_and_rests_on_enough_rows_alone_and_as_a_difference(tmp_path, seed):
     study, answered = Study(tmp_path, seed), 0
     kinds = [study.statistics, study.table_one, study.curves, study.regression, study.cox, study.trees,

@@ -65,7 +65,7 @@ class ExtraCallsTest(unittest.TestCase):
         federation.join({"w": np.zeros(1)}, fit, samples=1, test=lambda model: model["w"][0])
         self.assertEqual(np.load(federation.folder.parent / "saved.npy"), 1 + 2 + 3)
 
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_every_extra_call_is_announced_named_and_undone(self):
         for purpose, options, settings in (
                 ("baseline", {"alone": True}, {}), ("baseline", {"alone": "live"}, {}),

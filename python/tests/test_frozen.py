@@ -127,6 +127,7 @@ class FrozenTensorsTest(unittest.TestCase):
         self.assertLess(seen.downloaded, 1.05 * 3 * once)
 
     @unittest.skipUnless(importlib.util.find_spec("torch"), "needs PyTorch")
+    @pytest.mark.full
     def test_a_frozen_base_survives_a_lossy_encoding_and_is_downloaded_once(self) -> None:
         import torch
 

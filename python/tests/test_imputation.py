@@ -85,7 +85,7 @@ def test_each_imputation_has_its_own_propensity_model():
         np.sqrt((effects["std err"] ** 2).mean() + 1.2 * effects["estimate"].var())])
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_imputation_removes_the_bias_of_complete_rows_and_keeps_products_and_differences_of_sites():
     random, sites = np.random.default_rng(3), tables(3, {"a": 20, "b": 1500, "c": 3000, "d": 6000})
     for number, rows in enumerate(sites.values()):

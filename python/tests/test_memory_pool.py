@@ -106,7 +106,7 @@ def test_its_gaps_keep_nothing_between_calls():
     assert after - before < 4 << 20
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_rounds_do_not_enlarge_the_heap():
     spaces, _ = run("[(kept := fit(fragment, 60), address_space())[1] for _ in range(30)]")
     assert spaces[-1] - spaces[9] < 20

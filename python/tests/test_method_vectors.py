@@ -99,6 +99,7 @@ class MethodVectorsTest(unittest.TestCase):
         self.assertEqual({case["method"].partition("(")[0] or "fedavg" for case in CASES},
                          {method.name for method in BUILT_IN})
 
+    @pytest.mark.full
     def test_arrays(self) -> None:
         self.replay_all(arrays, fit_arrays)
 

@@ -74,7 +74,7 @@ class SimulateTest(unittest.TestCase):
             self.skipTest(missing)
         self.printed = io.StringIO()
 
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_one_bad_round_is_repeated_and_every_intervention_is_told(self):
         def fit(model, ask, rows):
             model["weight"] += np.nan if ask.round == 1 and len(rows) == 900 else len(rows) / 10

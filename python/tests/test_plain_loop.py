@@ -201,8 +201,8 @@ def federated(case, folder):
         return result, {name: torch.from_numpy(each) for name, each in partner.result().model.items()}
 
 
-@pytest.mark.parametrize(("run", "seed"), [*((offline, seed) for seed in range(size(2 * GROUP, full=200))),
-                                           *((federated, seed) for seed in range(size(2, full=4 * GROUP)))])
+@pytest.mark.parametrize(("run", "seed"), [*((offline, seed) for seed in range(size(GROUP, full=200))),
+                                           *((federated, seed) for seed in range(size(1, full=4 * GROUP)))])
 def test_a_script_gets_the_result_of_plain_fedavg(run, seed):
     if missing := run is federated and built() if torch else "PyTorch is not installed":
         raise unittest.SkipTest(missing)

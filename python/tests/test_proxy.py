@@ -171,7 +171,7 @@ class RelayTest(unittest.TestCase):
         invited = invitation(**{"ssl.certificate.pem": certificate, "ssl.key.pem": key})
         self.assertGreater(self.partitions(self.cluster(invited)), 0)
 
-    @pytest.mark.slow
+    @pytest.mark.full
     def test_outages_are_temporary(self) -> None:
         with socket.socket() as closed, mock.patch("anabranch._protocol.transport.cluster.SECONDS", 2):
             closed.bind(("127.0.0.1", 0))

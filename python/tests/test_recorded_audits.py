@@ -37,7 +37,9 @@ def recordings() -> None:
     shutil.rmtree(FOLDER, ignore_errors=True)
     # This phase leaves alone the jars that other tests are running.
     subprocess.run([maven, "-q", "-B", "-pl", "dev/job-test", "-am", "test", "-Dtest=RunRecorder",
-                    "-Dsurefire.failIfNoSpecifiedTests=false", "-Dspotless.check.skip", "-Dcheckstyle.skip"],
+                    "-Dsurefire.failIfNoSpecifiedTests=false", "-Dspotless.check.skip", "-Dcheckstyle.skip",
+                    # Shading renews the job's jar, for which Maven would compile every later module again.
+                    "-Dmaven.compiler.useIncrementalCompilation=false", "-Denforcer.skip"],
                    cwd=ROOT, check=True)
 
 

@@ -93,7 +93,7 @@ def random_terms(random):
 @pytest.mark.parametrize("terms", [
     ["x", "a:b"], ["x:a", "x:b"], ["a", "b", "a:b:c"], ["a:b", "b:c"], ["x:x", "x:a"], ["x", "x:x:a"],
     ["a", "b", "a:b", "b:a"],
-    *(random_terms(np.random.default_rng(seed)) for seed in range(size(15, full=300)))])
+    *(random_terms(np.random.default_rng(seed)) for seed in range(size(5, full=300)))])
 def test_any_products_are_coded_and_named_as_in_statsmodels(terms):
     random, levels = np.random.default_rng(24), {"a": ["p", "q"], "b": ["r", "s", "t"], "c": ["u", "v"]}
     rows = pd.DataFrame({**{name: random.choice(values, 600) for name, values in levels.items()},
@@ -156,7 +156,7 @@ def test_too_few_clusters_are_an_error(kind, terms, least):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(size(40, full=600)))
+@pytest.mark.parametrize("seed", range(size(16, full=600)))
 def test_a_logistic_model_has_a_result_exactly_if_its_maximum_exists(seed):
     """It exists unless some direction raises the likelihood of a row and lowers that of none."""
     random = np.random.default_rng(seed)

@@ -196,7 +196,7 @@ def test_a_network_is_refused_only_if_its_first_layer_gets_raw_columns(train, en
         train(encoding, network(), fit, data, test, shows_data=False)
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.skipif(bool(built()), reason="the jars are not built")
 @pytest.mark.parametrize("settings", [
     {"encoding.preset": "shared-grid", "protection.kind": "masked", "protection.scheme": "between-sites"},

@@ -118,6 +118,7 @@ class Unreadable:
 
 @pytest.mark.parametrize("problem, text", [(OSError(errno.EIO, "bad"), os.strerror(errno.EIO)),
                                            (OSError("image file is truncated"), "probably damaged")])
+@pytest.mark.full
 def test_the_error_of_a_loaders_worker_is_judged_by_its_number(tmp_path, problem, text):
     loader = pytest.importorskip("torch.utils.data").DataLoader(Unreadable(problem), num_workers=1)
     report = failure.report(raised(lambda: list(loader)), tmp_path, False)
@@ -155,7 +156,7 @@ def test_a_busy_gpu_is_told_from_a_wrong_program(problem, is_retried):
     assert failure.is_temporary(raised(lambda: throw(KeyError(), cause=problem))) == is_retried
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_rank_that_ends_first_reports_the_busy_gpu_of_another(tmp_path):
     def lead():
         with pytest.raises(torch.OutOfMemoryError), Channel(store, 0, [0, 1]).connected():

@@ -159,7 +159,7 @@ def test_at_most_one_case_in_twenty_with_weekly_times_is_refused():
     assert fine.query("strength <= 1")["is_refused"].mean() <= 1 / 20
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_a_coarse_grid_does_not_move_the_fit_of_many_tiny_sites(monkeypatch):
     """Rounding these times up to the grid would move it by over half a standard error."""
     monkeypatch.setattr(cox, "LARGE_SHARE", 1)
@@ -260,7 +260,7 @@ def test_times_that_pass_as_they_are_recorded_need_censored_rows_that_pass_betwe
     assert min(shared(rows, 30)._fit["shifts"]) > 0
 
 
-@pytest.mark.slow
+@pytest.mark.full
 def test_without_limits_the_fit_is_typically_a_few_hundredths_of_a_standard_error_off():
     fine = random_cases(size(20, full=200), NO_LIMITS).query("is_fine and strength <= 1")
     print(fine.describe())

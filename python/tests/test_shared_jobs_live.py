@@ -156,6 +156,7 @@ def test_sites_that_have_finished_repeat_the_sums_that_the_server_has_lost(study
     assert study.runs.analysis(run).table.equals(expected)
 
 
+@pytest.mark.full
 def test_an_idle_job_ends_by_itself(study, monkeypatch):
     if "idle-seconds" not in study.output("operator"):
         study.kill("operator")

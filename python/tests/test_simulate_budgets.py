@@ -43,6 +43,7 @@ def fit(model: Any, ask: Ask, x: Any, y: Any) -> None:
 
 @unittest.skipUnless(torch and sys.platform == "linux", "max_memory needs PyTorch and Linux")
 class SimulateBudgetsTest(unittest.TestCase):
+    @pytest.mark.full
     def test_sites_with_and_without_a_budget_compute_fedavg(self) -> None:
         if missing := built():
             self.skipTest(missing)

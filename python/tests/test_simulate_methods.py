@@ -133,6 +133,7 @@ class SimulateMethodsTest(unittest.TestCase):
             np.testing.assert_allclose(trained(result.model), w, atol=1e-5)
 
     @needs("torch")
+    @pytest.mark.full
     def test_ditto_returns_the_papers_personal_models(self) -> None:
         w, own = np.zeros(3), np.zeros((3, 3))
         for _ in range(ROUNDS):

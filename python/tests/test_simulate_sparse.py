@@ -82,6 +82,7 @@ class SimulateSparseTest(unittest.TestCase):
     @needs("opacus")
     # Or a slow site would skip the deltas.
     @unittest.mock.patch("anabranch._protocol.transport.download.SHORTCUT_PATIENCE", 120)
+    @pytest.mark.full
     def test_fedopt_downloads_only_the_slice_of_a_round(self) -> None:
         model = tagger("group")
         with unittest.mock.patch.object(Download, "_decrypt", autospec=True,

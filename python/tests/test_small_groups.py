@@ -224,6 +224,6 @@ def test_a_planted_group_is_refused_before_values_are_summed(kind):
 
 @pytest.mark.parametrize("limits", [MASKED, Limits(5)], ids=["masks", "min_cell"])
 def test_designs_without_a_small_group_are_not_refused(limits):
-    for seed in range(size(24, full=1000)):
+    for seed in range(size(8, full=1000)):
         design = Design(np.random.default_rng([96, seed]), list(WAYS)[seed % 4], 5, limits.own == 1)
         assert design.check(limits)

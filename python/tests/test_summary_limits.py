@@ -156,7 +156,7 @@ def test_a_count_that_has_passed_only_by_chance_gets_no_test(limit, treated, oth
     assert found["smd"] and [note[:30] for note in result.notes] == ["there is no p-value for 'rare'"]
 
 
-@pytest.mark.slow
+@pytest.mark.full
 @pytest.mark.parametrize(("limit", "rows"), [(None, 300), (5, 800)])
 def test_table_one_rejects_a_twentieth_of_true_null_hypotheses(limit, rows):
     pvalues = []

@@ -5,6 +5,7 @@ import numpy as np
 import pytest
 from analysis_sites import fitted, pd
 
+pytestmark = pytest.mark.full  # the part `xgboost` names this file, and so runs it on every commit
 xgboost = pytest.importorskip("xgboost")
 OUTCOMES = {
     "a risk": ("binary:logistic", lambda score: (score > 0.4) * 1),

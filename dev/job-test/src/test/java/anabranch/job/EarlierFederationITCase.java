@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** A savepoint meets a new federation with the same name, model and initial weights. */
-@Tag("slow")
+@Tag("full")
 class EarlierFederationITCase {
 
   @Test

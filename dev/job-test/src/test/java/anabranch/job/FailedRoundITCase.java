@@ -18,7 +18,7 @@ import anabranch.protocol.message.RoundReport;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-@Tag("slow")
+@Tag("full")
 class FailedRoundITCase {
 
   private static final int MAX_EXPONENT = 16;

@@ -55,7 +55,7 @@ class ReleasedSavepointITCase {
   }
 
   @Test
-  @Tag("slow")
+  @Tag("full")
   void reactiveModeRestoresTheSavepointAndScalesAllButTheSingleWriters() throws Exception {
     LocalFlinkSettings reactive =
         LocalFlinkSettings.temporary()

@@ -36,7 +36,7 @@ import org.junit.jupiter.params.provider.CsvSource;
  * One client sends a huge update, and the operator rolls it back. No client has a gradient after
  * that, so any movement of the model is left over from the undone rounds.
  */
-@Tag("slow")
+@Tag("full")
 class RollbackITCase {
 
   private static final int SIZE = 200;

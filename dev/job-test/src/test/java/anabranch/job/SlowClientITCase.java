@@ -31,7 +31,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Rounds that do not wait for everybody, with a client that takes as long as several of them. */
-@Tag("slow")
+@Tag("full")
 class SlowClientITCase {
 
   private static final int MISSED_ROUNDS = 3;

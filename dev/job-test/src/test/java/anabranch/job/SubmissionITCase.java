@@ -32,7 +32,7 @@ import org.apache.kafka.common.config.ConfigResource;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-@Tag("slow")
+@Tag("full")
 class SubmissionITCase {
 
   private static final Duration A_MOMENT = Duration.ofMinutes(2);

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** The life of one broker, from its start to its end: to start a process takes long. */
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)
-@Tag("slow")
+@Tag("full")
 class LocalBrokerProcessTest {
 
   private static final String TOPIC = "demo.model";

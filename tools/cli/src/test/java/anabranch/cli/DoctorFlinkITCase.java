@@ -149,6 +149,7 @@ class DoctorFlinkITCase {
   }
 
   @Test
+  @Tag("full")
   void clusterThatTakesNoJarsSaysWhereElseToAsk() throws Exception {
     try (LocalFlink closed = cluster(1, false)) {
       CommandRun run = doctor(closed.address());

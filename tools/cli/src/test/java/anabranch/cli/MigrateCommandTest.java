@@ -49,6 +49,7 @@ class MigrateCommandTest {
   }
 
   @Test
+  @Tag("full")
   void interruptedMigrationCanBeRepeatedAndLeavesTheOriginal() throws Exception {
     LegacyFixture old = LegacyFixture.open("staged", directory);
     List<String> original = old.content();
@@ -86,6 +87,7 @@ class MigrateCommandTest {
   }
 
   @Test
+  @Tag("full")
   void checkpointSuppliesTheModelWhenDeltasHaveExpired() throws Exception {
     LegacyFixture old = LegacyFixture.open("staged", directory);
     old.load("staged-expired", line -> !line.startsWith("deltas"));

@@ -22,7 +22,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** A federation moves from another cluster to {@code serve} and keeps its name. */
 @Tag("endurance")
-@Tag("slow")
+@Tag("full")
 class MigrateToServeITCase {
   @TempDir Path directory;
 

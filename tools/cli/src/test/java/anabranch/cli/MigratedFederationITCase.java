@@ -100,6 +100,7 @@ class MigratedFederationITCase {
   }
 
   @Test
+  @Tag("full")
   void withoutSavepointTheOpenRoundIsAbandoned() throws Exception {
     LegacyFixture old = LegacyFixture.open("plain", directory);
     assertThat(old.succeed("topics-only", "migrate", "federation", "--from", "plain"))

@@ -27,7 +27,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** The auditor follows Adam's state in a real job through a rollback and a start without state. */
 @Timeout(value = 15, unit = TimeUnit.MINUTES)
-@Tag("slow")
+@Tag("full")
 class AuditedHistoryITCase {
 
   private static final ModelDefinition MODEL = Architecture.MLP.define(Map.of("hidden", "2"));

@@ -30,7 +30,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Clients of a federation whose versions travel as changes, and a job that is started anew. */
-@Tag("slow")
+@Tag("full")
 class DownlinkITCase {
 
   private static final int ROUNDS = 8;

@@ -256,6 +256,7 @@ class MaskedRoundsITCase {
   }
 
   @Test
+  @Tag("full")
   void roundForWhichOpenersHaveAnsweredOtherwiseIsNotOpenedAndTheNextCompletes() throws Exception {
     begin("masked-replay", keys.settings(), "protection.opening-deadline=10s");
     Announcement first = await(news -> !news.opening().isEmpty());

@@ -91,7 +91,7 @@ class PythonClientITCase {
   }
 
   @Test
-  @Tag("slow")
+  @Tag("full")
   void sparseQuantisedUpdateIsFoldedAndTheModelIsTheAuditors() throws Exception {
     List<RoundReport> reports =
         play(
@@ -154,7 +154,7 @@ class PythonClientITCase {
 
   /** As of a cut model, whose stages train other blocks and hold the rest. */
   @Test
-  @Tag("slow")
+  @Tag("full")
   void clientTrainsTheStageOfTheRound() throws Exception {
     ModelDefinition model = Architecture.MLP.define(Map.of());
     List<Stage> stages =
@@ -217,7 +217,7 @@ class PythonClientITCase {
 
   /** Each of the three makes a version, of weights that are older than the model. */
   @Test
-  @Tag("slow")
+  @Tag("full")
   void weightsThatAreMixedInOneAfterTheOtherMakeTheAuditorsModel() throws Exception {
     play(
         "mixed",

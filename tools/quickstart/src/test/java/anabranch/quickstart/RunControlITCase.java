@@ -126,6 +126,7 @@ class RunControlITCase {
     "patience, 3, 6, no improvement on version 2",
     "after, 1s, 1, stop.after has elapsed"
   })
+  @Tag("full")
   void runEndsByItselfAndLeavesItsLastVersionWhole(
       String key, String value, long version, String reason) throws Exception {
     begin(

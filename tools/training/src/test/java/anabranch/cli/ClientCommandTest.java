@@ -121,6 +121,7 @@ class ClientCommandTest {
   }
 
   @Test
+  @Tag("full")
   void clusterThatIsAwayIsNamedAndTriedAgain() throws Exception {
     StringWriter out = new StringWriter();
     CommandLine commands = Anabranch.commandLine();

@@ -9,7 +9,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Uploads with a small share on the convex problem, with and without lookahead. */
-@Tag("slow")
+@Tag("full")
 class LookaheadTest {
 
   @ParameterizedTest

@@ -76,6 +76,7 @@ class MethodFederationTest {
           scaffold(1, 1)            | cohort.size=4
           scaffold(0.5, 1)          | cohort.size=2
           """)
+  @Tag("full")
   void itFindsTheMinimum(String method, String cohort) throws Exception {
     assertThat(first(run(method, 200, cohort))).isCloseTo(MINIMUM, within(1e-3));
   }

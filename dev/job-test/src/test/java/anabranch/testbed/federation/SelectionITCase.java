@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Timeout;
  * with each other before they count; they and the versions travel as sparse changes, stage by
  * stage.
  */
-@Tag("slow")
+@Tag("full")
 class SelectionITCase {
 
   private static final int CLIENTS = 6;

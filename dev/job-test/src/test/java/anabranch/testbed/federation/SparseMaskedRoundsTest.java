@@ -243,6 +243,7 @@ class SparseMaskedRoundsTest {
 
   /** Diverges if sites train from the published weights alone. */
   @Test
+  @Tag("full")
   void convergesOnAConvexProblemWithDifferentOptimaAtTheSites() throws Exception {
     SplittableRandom random = new SplittableRandom(5);
     double[] curvature = random.doubles(SIZE, 0.1, 0.9).toArray();

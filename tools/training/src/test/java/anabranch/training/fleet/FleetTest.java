@@ -65,6 +65,7 @@ class FleetTest {
   }
 
   @Test
+  @Tag("full")
   void memberInItsOwnProcessDoesAndTellsTheSame() throws Exception {
     try (ScriptedFederation federation = federation("fleet-processes");
         SentRecords sent = new SentRecords(federation)) {
@@ -95,6 +96,7 @@ class FleetTest {
   }
 
   @Test
+  @Tag("full")
   void processThatCannotBeginSaysWhy() throws Exception {
     FleetData missing =
         new FleetData(DatasetCatalog.FASHION_MNIST, Path.of("no-such-folder"), "iid", 1, 1, 0);
