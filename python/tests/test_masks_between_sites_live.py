@@ -26,7 +26,8 @@ from anabranch._researcher.manager import Manager
 from anabranch._site import watchdog
 
 SITES = "east", "north", "south", "west"
-SIZE, BITS, PRIME = 400, 28, 2**28 - 57
+SIZE, BITS, MODULUS = 5000, 54, 2**54
+SCALE = 1023 * 2**28  # the units of a mean change of 1
 SEED = int(os.environ.get("MASKS_SEED", 1))
 APP = f"""
 import pathlib
@@ -71,37 +72,43 @@ class Update(NamedTuple):
 
 
 def centered(numbers):
-    return (numbers + PRIME // 2) % PRIME - PRIME // 2
+    return (numbers + MODULUS // 2) % MODULUS - MODULUS // 2
 
 
 def is_unmasked(numbers):
-    """Unmasked sums stay within an eighth of the prime. Masked numbers are uniform."""
-    return np.mean(np.abs(centered(numbers)) <= PRIME // 8) > 0.5
+    """Unmasked sums stay within an eighth of the modulus. Masked numbers are uniform."""
+    return np.mean(np.abs(centered(numbers)) <= MODULUS // 8) > 0.5
 
 
 class Study(Consortium):
+    by_default = True
+
     def __init__(self, folder):
         super().__init__(folder)
         self.updates, self.units, self.round = set(), {}, 1
         self.state, self.tables = self.home("operator") / "runs/default", itertools.count()
 
-    def set_up(self):
+    def set_up(self, settings):
         self.serve()
         self.app = write_app(self.folder / "app", APP, "round.limit: 100\n")
         for site in SITES:
             self.invite(site)
             self.change_table(site)
-            (self.home(site) / "site.yaml").write_text(
-                "data: {table: table.npy}\nprivacy: {protection: masked}\n"
-            )
+            (self.home(site) / "site.yaml").write_text("data: {table: table.npy}\n")
             self.start(site, "site", "own.invite")
             self.command(site, "site", "approve", AppFolder(self.app).archive.sha256)
-        self.run = self.runs.submit(self.app, {"protection.kind": "masked", "kafka.keep-updates": True})
+        self.submit(settings)
         fingerprints = set()
         for site in SITES:
             self.said(site, "keys await confirmation")
             fingerprints.add(re.search(r"fingerprint (\w{32})", self.command(site, "site", "review"))[1])
             self.command(site, "site", "confirm", *fingerprints)
+
+    def submit(self, settings):
+        for file in (*self.folder.glob("*/gate-*"), *self.folder.glob("*/holding-*")):
+            file.unlink()
+        self.round = 1
+        self.run = self.runs.submit(self.app, {"kafka.keep-updates": True, **settings})
 
     def change_table(self, site):
         chance = np.random.default_rng([SEED, next(self.tables)])
@@ -115,14 +122,15 @@ class Study(Consortium):
         key = ExchangeKey.read(str(self.state / "run-store/job.key"))
         for each in topics.read("plans"):
             if plan := topics.records.decode(each.value)["plan"]:
-                self.units[plan["planId"]] = 2.0 ** plan["grids"][0]["unitExponent"]
+                self.units[plan["planId"]] = plan["protection"]["totalWeight"] / SCALE
         for each in topics.read("updates"):
             if "sealed" in (envelope := topics.records.decode(each.value)):
                 self.add(topics.records.decode(key.open(federation, envelope["sealed"])), envelope["maskKey"])
         self.records = topics.records
 
     def add(self, part, keys):
-        self.updates.add(Update(part["clientId"], part["planId"], keys, part["segments"][0]["values"]))
+        for segment in part.get("segments", ()):  # counts and metrics have parts of their own
+            self.updates.add(Update(part["clientId"], part["planId"], keys, segment["values"]))
 
     def let(self, sites, text=""):
         for site in sites:
@@ -147,7 +155,8 @@ class Study(Consortium):
             )
         )
         self.round += 1
-        self.record()
+        if report["round"] < int(self.run.settings["round.limit"]):  # the topics go with the run
+            self.record()
         return report
 
     def trainings(self, site, number):
@@ -166,6 +175,7 @@ class Study(Consortium):
 
 def crashes(study, last, first, *others):
     """The round continues with the same values, although a site that has answered has restarted too."""
+    before = [study.trainings(site, study.round) for site in SITES]
     study.deliver([first, *others])
     for site in first, last:
         study.crash(site)
@@ -174,7 +184,7 @@ def crashes(study, last, first, *others):
     study.let([last])
     report = study.closed()
     assert (report["outcome"], "reopened" in report["note"]) == ("COMPLETED", True), report
-    assert [study.trainings(site, report["round"]) for site in SITES] == [1] * len(SITES)
+    assert [study.trainings(site, report["round"]) for site in SITES] == [count + 1 for count in before]
 
 
 def restored_folder_with_another_table(study, last, first, *others):
@@ -240,7 +250,7 @@ def late_update_of_a_site_that_is_left_out(study, absent, *others):
     (state,) = (study.home(absent) / "site-state").rglob("state.json")
     pending = study.until(lambda: json.loads(state.read_text())["pending"])
     study.kill(absent)
-    late = (state.parent / pending["file"]).read_bytes()[: sum(pending["lengths"])]
+    late = (state.parent / pending["file"]).read_bytes()[: pending["lengths"][0]]
     study.add(study.records.decode(late), bytes.fromhex(pending["masks"]["keys"]))
     study.serve()
     study.until(lambda: study.runs.show(study.run).open_round)
@@ -289,7 +299,7 @@ def test_no_mask_is_used_twice_and_no_difference_reveals_a_site(tmp_path):
     chance = random.Random(SEED)
     faults = [crashes, restored_folder_with_another_table, restored_server, rollback, repeated_round]
     with Study(tmp_path) as study:
-        study.set_up()
+        study.set_up({})
         study.let(SITES)
         first = study.closed()
         assert (first["settings"]["scheme"], first["note"]) == ("between-sites", "")
@@ -311,3 +321,34 @@ def test_no_mask_is_used_twice_and_no_difference_reveals_a_site(tmp_path):
     print(f"{len(study.updates)} updates, {len(sums)} sums; the nearest is off by {nearest:.2f} of an update")
     # An exact difference is within 1e-4. Sums of neighboring rounds come closer as the model converges.
     assert nearest > 0.01
+
+
+def undisturbed(study, *sites):
+    study.let(sites)
+    assert study.closed()["outcome"] == "COMPLETED"
+
+
+def killed_server(study, last, *others):
+    """The job has added some of the round's updates, and has chosen the steps of scaled words."""
+    study.deliver(others)
+    study.kill("operator")
+    study.serve()
+    undisturbed(study, last)
+
+
+@pytest.mark.full
+@pytest.mark.timeout(2400)
+def test_kills_keep_the_undisturbed_digest(tmp_path):
+    """The first round has the default's wide words, and the later ones have scaled words."""
+    settings, digests = {"round.limit": 3, "protection.words": "scaled"}, []
+    with Study(tmp_path) as study:
+        study.set_up(settings)
+        for faults in [undisturbed] * 3, [crashes, killed_server, crashes]:
+            if digests:
+                study.submit(settings)
+            for fault in faults:
+                fault(study, *SITES)
+            digests.append(study.ended(study.run).digest)
+    print("digests:", *digests)
+    assert digests[0] and digests[0] == digests[1]
+    assert {len(update.words) for update in study.updates} == {33_757, 10_034}

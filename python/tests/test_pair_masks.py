@@ -23,11 +23,10 @@ from tiers import size
 from anabranch import AnabranchError, Invitation, PrivacyFloor
 from anabranch._base.shareable import RefusalError
 from anabranch._protocol.codec import UpdateEncoder
-from anabranch._protocol.privacy import _pair_masks, _stored_masks, exact_sums, masks
+from anabranch._protocol.privacy import _pair_masks, _stored_masks, exact_sums, masks, ring_words
 from anabranch._protocol.privacy._shortening import METRIC, Shortening
 from anabranch._protocol.privacy.envelope import ExchangeKey
 from anabranch._protocol.privacy.hidden import pack, unpack
-from anabranch._protocol.privacy.masked_parameters import MaskedParameters
 from anabranch._protocol.transport.topics import Topics
 from anabranch._protocol.wire.records import Records
 from anabranch._protocol.wire.signature import Signer
@@ -320,17 +319,18 @@ def test_wide_buffers_and_words_of_other_lengths_are_masked_again(sites_of):
         assert opened(after).any()
 
 
-@pytest.mark.parametrize("length", [640, 5000])
-def test_wide_parameters_cancel_after_a_round_is_reopened(sites_of, length):
+@pytest.mark.parametrize(("length", "extra"), [
+    (640, {}), (5000, {}), (5000, {ring_words.WORDS: "wide"}), (16_000, {ring_words.WORDS: "wide"})])
+def test_wide_parameters_cancel_after_a_round_is_reopened(sites_of, length, extra):
     sites = sites_of(manifest=manifest_of(1, length=length))
-    first = plan_for(sites)
+    first = plan_for(sites, extra=extra)
     first["plan"]["protection"] |= {"bits": 0, "totalWeight": 60 * len(sites)}
     for site in sites:
         site.answer(first)
     sites[0].restart()
     second = plan_for(sites, reopens=first)
     values = [site.answer(second)[0]["segments"][0]["values"] for site in sites]
-    encoding = MaskedParameters(second["plan"], sites[0].manifest["segments"][0])
+    encoding = ring_words.encoding_of(second["plan"], sites[0].manifest["segments"][0])
     changes = [site.vectors(50 + site.table)[0] - site.vectors(0)[0] for site in sites]
     np.testing.assert_allclose(encoding.mean(values, {}, length, 60 * len(sites)),
                                np.mean(changes, axis=0, dtype=float), atol=1e-7 * np.abs(changes).max())

@@ -46,7 +46,8 @@ from anabranch._protocol.privacy.encrypted_buffers import CIPHERS, EncryptedBuff
 from anabranch._protocol.privacy.envelope import ExchangeKey
 from anabranch._protocol.privacy.floor import kind_of
 from anabranch._protocol.privacy.hidden import Numbers, unpack
-from anabranch._protocol.privacy.masked_parameters import MaskedParameters, is_asked as has_wide_parameters
+from anabranch._protocol.privacy.masked_parameters import is_asked as has_wide_parameters
+from anabranch._protocol.privacy.ring_words import encoding_of
 from anabranch._protocol.privacy.masked_buffers import MaskedBuffers, is_wide
 from anabranch._protocol.privacy.sparse_update import mean_of
 from anabranch._protocol.wire.records import Fields
@@ -524,7 +525,7 @@ class Auditor:
         total = np.zeros(transform.coefficients)
         positions = decode_index(one["indexCode"], b"", one["count"], transform.coefficients)
         if has_wide_parameters(plan, segment):
-            total[positions] = MaskedParameters(plan, segment).mean(
+            total[positions] = encoding_of(plan, segment).mean(
                 [fold.update["values"] for fold in folds], self.answers(report, segment["index"]),
                 one["count"], sum(fold.weight for fold in folds))
             return transform.inverse(total)

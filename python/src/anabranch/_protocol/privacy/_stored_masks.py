@@ -11,7 +11,7 @@ from collections.abc import Mapping, Sequence
 
 from anabranch._protocol.codec import frozen
 from anabranch._protocol.codec._shared_low_rank import Terms
-from anabranch._protocol.privacy import exact_sums, masked_parameters, masks
+from anabranch._protocol.privacy import exact_sums, masked_parameters, masks, ring_words
 from anabranch._protocol.privacy._pair_masks import Seeds
 from anabranch._protocol.privacy.envelope import seal
 from anabranch._protocol.privacy.hidden import HIDDEN, pack, unpack
@@ -68,11 +68,10 @@ def _with_masks(values: bytes, sent: Fields, plan: Fields, manifest: Fields, see
         start = exact_sums.HEADER_BYTES if exact_sums.is_streamed(manifest) else 0
         return values[:start] + exact_sums.payload(
             [run.astype("<i8") for run in exact_sums.runs_of(values[start:])], seeds, plan_id, index)
+    if masked_parameters.is_asked(plan, segment):
+        return ring_words.encoding_of(plan, segment).with_masks(values, sent["count"], seeds, plan_id)
     if is_wide(plan, segment):
         bits, runs = WORD_BITS, MaskedBuffers(plan, manifest, segment)._words()
-    elif masked_parameters.is_asked(plan, segment):
-        bits = masked_parameters.WORD_BITS
-        runs = masked_parameters.MaskedParameters(plan, segment).words(sent["count"])
     else:
         bits = low_rank.bits if low_rank and segment["role"] != "BUFFER" else plan["protection"]["bits"]
         runs = [(0, slice(None))]

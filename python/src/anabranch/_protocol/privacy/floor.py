@@ -11,6 +11,7 @@ from collections.abc import Collection, Mapping
 from anabranch._protocol.codec import _shared_low_rank
 from anabranch._protocol.codec.sparse_sum import SIGNS, mode_of
 from anabranch.errors import AnabranchError
+from anabranch._protocol.privacy import ring_words
 from anabranch._protocol.privacy._below_floor import BelowFloor
 from anabranch._protocol.privacy.masks import fingerprint
 from anabranch._protocol.wire.records import Fields
@@ -49,8 +50,8 @@ class PrivacyFloor:
             single sites' values.
         min_rows: The minimum number of rows from which an update or a held-out score may be computed.
         metrics: The names of the only metrics that may be sent, such as `["heldOutAuc"]`. None permits all.
-        allow_shared_low_rank: Whether the site accepts the encodings `shared-low-rank` and `shared-grid`, in
-            which the job chooses the directions and ranges of the sum.
+        allow_shared_low_rank: Whether the site accepts `shared-low-rank`, `shared-grid` and scaled masked words,
+            in which the job chooses the directions and ranges of the sum.
         sites: The sites' public signing keys in hexadecimal, by name. With "masked", they take the place of
             `openers`: the site accepts only masks between these sites.
     """
@@ -121,6 +122,9 @@ class PrivacyFloor:
             raise BelowFloor(f"the plan's encoding is {_shared_low_rank.name_of(plan)}, which this site's "
                              "privacy floor excludes (allow_shared_low_rank)",
                              "choose another encoding.preset")
+        if not self.allow_shared_low_rank and ring_words.is_scaled(plan):
+            raise BelowFloor("the plan has protection.words: scaled, which this site's privacy floor "
+                             "excludes (allow_shared_low_rank)", "set protection.words to wide")
         if kind == "encrypted" and not self.model_key:
             raise BelowFloor("the plan asks for encrypted updates, but this client has no model key")
         if self.job_key and self.job_key.lower() != asked["jobKey"].lower():

@@ -18,6 +18,8 @@ PAIRED_BITS = range(25, 32)  # the widths of masked words by default, for which 
 
 def pack(numbers: npt.NDArray[np.integer], bits: int) -> bytes:
     """The low bits of each number; they fill a byte from its lowest."""
+    if bits % 2 == 0 and bits // 2 in PAIRED_BITS and len(numbers) <= PAIRED_RUN:
+        return _as_pairs(numbers, bits)[:(len(numbers) * bits + 7) // 8]
     pack_run, run = (_in_pairs, PAIRED_RUN) if bits in PAIRED_BITS else (_in_eights, 3 * RUN)
     runs = (numbers[at:at + run] for at in range(0, len(numbers), run))
     return b"".join(pack_run(some, bits)[:(len(some) * bits + 7) // 8] for some in runs)
@@ -38,12 +40,22 @@ def _in_eights(numbers: npt.NDArray[np.integer], bits: int) -> bytes:
 
 
 def _in_pairs(numbers: npt.NDArray[np.integer], bits: int) -> bytes:
-    """Four pairs fill whole bytes, and each of their four longs has a part of only two pairs."""
     words = np.zeros(-(-len(numbers) // 8) * 8 + 2, "<u4")
     words[:len(numbers)] = numbers
     words &= np.uint32(2**bits - 1)
     pairs = words.view("<u8")
-    pairs = pairs >> np.uint64(32) << np.uint64(bits) | pairs & np.uint64(2**32 - 1)
+    return _in_fours(pairs >> np.uint64(32) << np.uint64(bits) | pairs & np.uint64(2**32 - 1), bits)
+
+
+def _as_pairs(numbers: npt.NDArray[np.integer], bits: int) -> bytes:
+    """Each number is as wide as a pair."""
+    pairs = np.zeros(-(-len(numbers) // 4) * 4 + 1, "<i8")
+    np.bitwise_and(numbers, np.int64(2**bits - 1), out=pairs[:len(numbers)])
+    return _in_fours(pairs.view("<u8"), bits // 2)
+
+
+def _in_fours(pairs: npt.NDArray[np.uint64], bits: int) -> bytes:
+    """Four pairs fill whole bytes, and each of their longs has a part of only two. A last 0 follows them."""
     used, rest = (shifts[:len(pairs) - 1] for shifts in _shifts(bits))
     longs = (pairs[:-1] >> used | pairs[1:] << rest).astype("<u8", copy=False)
     return np.ndarray(len(longs) // 4, f"V{bits}", longs, strides=32).tobytes()
@@ -52,7 +64,7 @@ def _in_pairs(numbers: npt.NDArray[np.integer], bits: int) -> bytes:
 @functools.cache
 def _shifts(bits: int) -> tuple[npt.NDArray[np.uint64], npt.NDArray[np.uint64]]:
     """For each long, the bits of its first pair that the previous long has taken, and those that remain."""
-    used = np.tile(np.arange(4, dtype=np.uint64) * np.uint64(64 - 2 * bits), PAIRED_RUN // 8)
+    used = np.tile(np.arange(4, dtype=np.uint64) * np.uint64(64 - 2 * bits), PAIRED_RUN // 4)
     return used, np.uint64(2 * bits) - used
 
 

@@ -17,6 +17,7 @@ from anabranch._base.formats import newer
 from anabranch._base.text_file import read_text
 
 KEY_BYTES = 32
+_ZEROS = memoryview(bytes(1 << 16))
 Key = TypeVar("Key")
 
 
@@ -34,6 +35,10 @@ class KeyStream:
     def take(self, count: int, dtype: str) -> npt.NDArray[Any]:
         """The next numbers."""
         return np.frombuffer(self._aes.update(bytes(count * np.dtype(dtype).itemsize)), dtype)
+
+    def fill(self, numbers: npt.NDArray[Any]) -> None:
+        """Like `take`, into an existing array of up to 64 KiB."""
+        self._aes.update_into(_ZEROS[:numbers.nbytes], numbers.data.cast("B"))
 
     def gaussians(self, count: int) -> npt.NDArray[np.float64]:
         """Standard normal, by the transform of Box and Muller."""

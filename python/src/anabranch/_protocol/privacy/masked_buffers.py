@@ -69,6 +69,9 @@ class MaskedBuffers:
         self._starts = [sum(min(word, piece.words) * piece.length for piece in self._pieces)
                         for word in range(max(piece.words for piece in self._pieces) + 1)]
 
+    def payload_bytes(self) -> int:
+        return (self._starts[-1] * WORD_BITS + 7) // 8
+
     def encode(self, trained: Floats, received: Floats, weight: int, seeds: Sequence[bytes]) -> bytes:
         """Encodes and masks a site's finite values; raises OutOfRange if a change does not fit."""
         words = np.zeros(self._starts[-1], np.int64)

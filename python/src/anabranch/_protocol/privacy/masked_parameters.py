@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import hmac
 import math
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import numpy as np
 import numpy.typing as npt
@@ -25,6 +25,7 @@ SMALL_SEGMENT = 4096  # segments up to this length, such as biases and small mod
 AUTOMATIC = 64  # the exponent by which a plan leaves each segment the range of its width
 RUN = 8000  # values that are converted at a time, so that temporary arrays stay small
 Doubles = npt.NDArray[np.float64]
+Changes = npt.NDArray[np.floating]
 
 
 def is_asked(plan: Fields, segment: Fields) -> bool:
@@ -49,7 +50,13 @@ def dither_key(payloads: Iterable[bytes]) -> bytes:
 
 
 class MaskedParameters:
-    """The wide encoding of one parameter segment under one plan."""
+    """The wide encoding of one parameter segment under one plan.
+
+    Attributes:
+        clamped: How many values `encode` has limited to its range. Only scaled words do that.
+    """
+
+    clamped = 0
 
     def __init__(self, plan: Fields, segment: Fields) -> None:
         self._plan_id, self._index = plan["planId"], segment["index"]
@@ -64,24 +71,38 @@ class MaskedParameters:
         """The changes of a site with this weight are rounded to multiples of the step."""
         return float(self._total_weight / weight / self._scale)
 
-    def encode(self, changes: Doubles, weight: int, key: bytes, seeds: Sequence[bytes]) -> bytes:
+    def payload_bytes(self, count: int) -> int:
+        return (self._words * (count + 1) * WORD_BITS + 7) // 8
+
+    def encode(self, changes: Changes, weight: int, key: bytes, seeds: Sequence[bytes]) -> bytes:
         """Encodes and masks a site's changes, which must be within ±2^max_exponent. key: of the dither"""
+        runs = np.zeros((self._words, len(changes) + 1), np.uint32)  # a last 0 shows a wrong mask
+        for at, units in zip(range(0, len(changes), RUN), self._units(changes, weight, key), strict=True):
+            for word, run in enumerate(runs, 1):
+                run[at:at + len(units)] = self._remainders(units, masks.prime(WORD_BITS, word))
+        for word, run in enumerate(runs, 1):
+            masks.mask_in_place(run, seeds, WORD_BITS, self._plan_id, self._index, word)
+        return pack(runs.ravel(), WORD_BITS)
+
+    def _units(self, changes: Changes, weight: int, key: bytes) -> Iterator[Doubles]:
+        """Yields the site's integers, in runs."""
         # Without the dither, the low digits of a sum would show the changes that are far smaller than others.
         dither = KeyStream(derive(key, "dither", self._index))
         factor = weight / self._total_weight * self._scale
-        runs = np.zeros((self._words, len(changes) + 1), np.uint32)  # a last 0 shows a wrong mask
         for at in range(0, len(changes), RUN):
             some = changes[at:at + RUN]
             units = dither.take(len(some), "<i4") * 2.0**-57
             units += 1
             units *= some
             units *= factor
-            np.rint(units, out=units)
-            for word, run in enumerate(runs, 1):
-                run[at:at + len(some)] = self._remainders(units, masks.prime(WORD_BITS, word))
-        for word, run in enumerate(runs, 1):
-            masks.mask_in_place(run, seeds, WORD_BITS, self._plan_id, self._index, word)
-        return pack(runs.ravel(), WORD_BITS)
+            yield np.rint(units, out=units)
+
+    def with_masks(self, payload: bytes, count: int, seeds: Sequence[bytes], plan_id: int) -> bytes:
+        """Adds further masks to a payload with so many values."""
+        words = unpack(payload, self._words * (count + 1), WORD_BITS)
+        for word, run in self._runs(count):
+            words[run] = masks.masked(words[run], seeds, WORD_BITS, plan_id, self._index, word)
+        return pack(words, WORD_BITS)
 
     def _remainders(self, units: Doubles, prime: int) -> Numbers:
         """Both ways are exact. The second is much faster, but four words exceed an int64."""
@@ -90,7 +111,7 @@ class MaskedParameters:
         integers = units.astype(np.int64)
         return integers - integers // prime * prime
 
-    def words(self, count: int) -> list[tuple[int, slice]]:
+    def _runs(self, count: int) -> list[tuple[int, slice]]:
         """Each word's number from 1, and its part of a payload with so many values."""
         length = count + 1
         return [(word + 1, slice(word * length, (word + 1) * length)) for word in range(self._words)]
@@ -102,11 +123,15 @@ class MaskedParameters:
         answers: of enough unmasking servers, by their numbers from 1
         weight: the sum of the updates' weights
         """
+        return self._total(updates, answers, count) / self._scale * float(self._total_weight) / weight
+
+    def _total(self, updates: Sequence[bytes], answers: Mapping[int, bytes], count: int) -> Doubles:
+        """Returns the sums of the sites' integers."""
         length = self._words * (count + 1)
         total = np.sum([unpack(update, length, WORD_BITS) for update in updates], axis=0)
         shares = {server: unpack(answer, length, WORD_BITS) for server, answer in answers.items()}
         digits: list[tuple[int, Numbers]] = []
-        for word, run in self.words(count):  # Garner's algorithm, with digits around 0
+        for word, run in self._runs(count):  # Garner's algorithm, with digits around 0
             prime = masks.prime(WORD_BITS, word)
             digit = masks.opened(total[run], {server: share[run] for server, share in shares.items()},
                                  WORD_BITS, word)
@@ -116,4 +141,4 @@ class MaskedParameters:
         mean = np.zeros(count + 1)
         for prime, digit in reversed(digits):
             mean = mean * prime + digit
-        return np.asarray(mean[:-1] / self._scale * self._total_weight / weight, np.float64)
+        return mean[:-1]

@@ -13,7 +13,7 @@ import numpy.typing as npt
 from anabranch._protocol.codec import PLAIN, UpdateEncoder, draws
 from anabranch._protocol.codec.splitmix import subset
 from anabranch._protocol.codec.values import Floats
-from anabranch._protocol.privacy import masked_parameters, masks
+from anabranch._protocol.privacy import masked_parameters, masks, ring_words
 from anabranch._protocol.privacy.hidden import Numbers
 from anabranch._protocol.privacy.model_key import VALUE_BITS, unit
 from anabranch._protocol.privacy.ranges import BUFFERS, PARAMETERS, OutOfRange, recreate_with, tensor_at
@@ -21,6 +21,7 @@ from anabranch._protocol.wire.records import Fields
 
 FINE = 1 << 10  # with fewer integers on each side of zero, rounding is stochastic so that it is unbiased
 TOLERATED_ERROR = 0.5  # of an update's norm
+NEGLIGIBLE_ERROR = 0.01  # of a segment's norm; if the step rules out more, the error is not measured
 Doubles = npt.NDArray[np.float64]
 
 
@@ -35,7 +36,7 @@ class RoundingLoss:
         self._plan, self._weight = plan, weight
         self._squares = self._errors = 0.0
 
-    def add(self, x: Doubles, segment: Fields, manifest: Fields) -> None:
+    def add(self, x: masked_parameters.Changes, segment: Fields, manifest: Fields) -> None:
         plan, asked, noise = self._plan, self._plan["protection"], self._plan["training"]["noise"]
         if segment["role"] == "BUFFER" or plan["round"].bit_count() != 1:
             return
@@ -43,14 +44,20 @@ class RoundingLoss:
         if asked["kind"] == "ENCRYPTED":
             step = unit(manifest) * asked["totalWeight"] / self._weight
         elif masked_parameters.is_asked(plan, segment):
-            step = masked_parameters.MaskedParameters(plan, segment).step(self._weight)
+            step = ring_words.encoding_of(plan, segment).step(self._weight)
+            if not step:
+                return
         else:
             truncates = bool(noise and noise["by"] == "JOB")
             if not truncates and masks.bound(asked["bits"], len(plan["cohort"])) < FINE:
                 return  # stochastic rounding keeps the mean
             grid = next(each for each in plan["grids"] if each["block"] == segment["block"])
             step = 2.0**grid["unitExponent"] / self._weight
-        self._squares += float(np.square(x).sum())
+        squares = float(np.einsum("i,i", x, x, dtype=np.float64))
+        self._squares += squares
+        if len(x) * step**2 <= NEGLIGIBLE_ERROR**2 * squares:
+            return
+        x = x.astype(np.float64)
         self._errors += float(np.square(x - step * (np.trunc if truncates else np.rint)(x / step)).sum())
 
     def warning(self) -> str:
@@ -82,8 +89,9 @@ def for_masking(plan: Fields, encoder: UpdateEncoder, segment: Fields, x: Double
     return np.asarray(np.floor(units + uniform), np.int64)
 
 
-def require_range(encoder: UpdateEncoder, segment: Fields, x: Doubles, max_exponent: int) -> None:
-    limit = 2.0**max_exponent
+def require_range(encoder: UpdateEncoder, segment: Fields, x: masked_parameters.Changes, max_exponent: int
+                  ) -> None:
+    limit = np.float64(2.0**max_exponent)
     if not -limit <= x.min(initial=0) <= x.max(initial=0) <= limit:  # also if a value is NaN
         position = int((np.abs(x) <= limit).argmin())
         raise outside_grid(encoder, segment, position, float(x[position]), max_exponent)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 import math
-from typing import Callable, Iterable, Iterator, Mapping, Protocol
+from typing import Callable, Iterable, Mapping, Protocol
 
 import numpy as np
 import numpy.typing as npt
@@ -14,14 +14,15 @@ from anabranch._protocol.codec.indices import GAP_VARINT
 from anabranch._protocol.codec.ranges import saturated
 from anabranch._protocol.codec.values import Floats
 from anabranch.errors import SitOut
-from anabranch._protocol.privacy import _pair_masks, exact_sums, masked_parameters, masks, pooled_count, single_words
+from anabranch._protocol.privacy import (
+    _pair_masks, exact_sums, masked_parameters, masks, pooled_count, ring_words, single_words)
 from anabranch._protocol.privacy.encrypted_buffers import EncryptedBuffers
 from anabranch._protocol.privacy.envelope import OVERHEAD_BYTES, ExchangeKey, seal
 from anabranch._protocol.privacy.floor import kind_of
 from anabranch._protocol.privacy.hidden import HIDDEN, pack
 from anabranch._protocol.privacy.keys import KeyStream
 from anabranch._protocol.privacy.masked_buffers import MaskedBuffers, is_wide
-from anabranch._protocol.privacy.ranges import OutOfRange
+from anabranch._protocol.privacy.ranges import OutOfRange, tensor_at
 from anabranch._protocol.privacy.sparse_update import SparseUpdate
 from anabranch._protocol.wire.records import Fields, Records
 from anabranch._protocol.wire.signature import Signer
@@ -33,6 +34,10 @@ CLIPPED_AT_SITE = "update clipped at the site"
 NOISE_BITS = 16  # noise is drawn in units: the low bits of a float would tell where it came from
 UNCHANGED = {"count": 0, "indexCode": (GAP_VARINT, {}), "valueCode": (HIDDEN, {}), "values": b""}
 Doubles = npt.NDArray[np.float64]
+
+
+def _doubles(part: Fields) -> Doubles:
+    return np.frombuffer(part["values"], "<f4").astype(np.float64)
 
 
 class _Federation(Protocol):
@@ -57,7 +62,7 @@ class ProtectedUpdate:
         self._ticket = {"maskKey": b"", "signature": b""}
         self._dither_key = b""
         self.seeds: list[bytes] = []  # of its masks
-        self.clipped: str | None = None  # set by protect if aggregation.clipping scaled the update down
+        self.clipped: str | None = None  # set by protect if it has scaled down or clamped the update
         self._rounding = single_words.RoundingLoss(self._plan, self._weight)
         self.overhead = OVERHEAD_BYTES if self._kind in ("sealed", "masked") else 0  # of a record
         if _pair_masks.is_between_sites(self._plan):
@@ -76,7 +81,9 @@ class ProtectedUpdate:
 
         old: the version that was received, by block
         """
-        return list(self.protect_each(coded, encoder, old)) if self.changes_segments else coded
+        if not self.changes_segments:
+            return coded
+        return list(map(self.protection_of(coded, encoder, old), coded, encoder.segments, strict=True))
 
     @property
     def changes_segments(self) -> bool:
@@ -84,65 +91,81 @@ class ProtectedUpdate:
         return (self._noise["by"] == "CLIENTS" or self._kind not in ("plain", "sealed")
                 or _shared_low_rank.is_asked(self._plan))
 
-    def protect_each(self, coded: Iterable[Fields], encoder: UpdateEncoder, old: Mapping[int, Sliced],
-                     untrained: Callable[[Fields], list[slice]] = lambda segment: []) -> Iterator[Fields]:
-        """Like `protect`, one segment at a time. `coded` may be iterated several times.
+    def payload_sizes(self, encoder: UpdateEncoder) -> list[int] | None:
+        """Returns the bytes of each dense segment's values if masking is all that happens to them."""
+        if self._kind != "masked" or self._asked["bits"] or self._noise["by"] == "CLIENTS":
+            return None
+        plan = self._plan
+        if not all(masked_parameters.is_asked(plan, each) or is_wide(plan, each) for each in encoder.segments):
+            return None
+        return [MaskedBuffers(plan, encoder.manifest, each).payload_bytes() if is_wide(plan, each)
+                else ring_words.encoding_of(plan, each).payload_bytes(each["length"])
+                for each in encoder.segments]
+
+    def protection_of(self, coded: Iterable[Fields], encoder: UpdateEncoder, old: Mapping[int, Sliced],
+                      untrained: Callable[[Fields], list[slice]] = lambda segment: []
+                      ) -> Callable[[Fields, Fields], Fields]:
+        """Returns what protects each part of `coded`, given with its segment. `coded` may be read twice.
 
         untrained: returns the runs of a segment's elements that the update's tensor list excludes
         """
-        if not self.changes_segments:
-            yield from coded
-            return
-        if encoder._low_rank:
-            for part, segment in zip(coded, encoder.segments, strict=True):
-                yield {**part, **self._of_low_rank(part, segment, encoder, encoder._low_rank.terms.bits, old)}
-            return
+        if low_rank := encoder._low_rank:
+            return lambda part, segment: part | self._of_low_rank(part, segment, encoder, low_rank.terms.bits, old)
         sparse = SparseUpdate(encoder.sparse, self._announcement, encoder.manifest) if encoder.sparse else None
         if self._plan["encoding"]["value"] != "F32" and not sparse:
             raise SitOut("the plan's values are not float32")
         noised = self._noise["by"] == "CLIENTS"
 
-        def each() -> Iterator[tuple[Fields, Fields, Doubles, bool]]:
-            for part, segment in zip(coded, encoder.segments, strict=True):
-                # Buffers are no changes; but noise has to cover whatever is sent.
-                yield (part, segment, np.frombuffer(part["values"], "<f4").astype(np.float64),
-                       noised or segment["role"] != "BUFFER")
+        def is_clipped(segment: Fields) -> bool:
+            return noised or segment["role"] != "BUFFER"  # buffers are no changes, but noise covers all
 
         clip = min(self._asked["clip"] if self._asked["clip"] > 0 else math.inf,
                    self._noise["clip"] if noised else math.inf)
-        norm = math.sqrt(sum(x @ x for _, _, x, is_clipped in each() if is_clipped)) if clip < math.inf else 0
+        norm = 0.0
+        if clip < math.inf:
+            clipped = (_doubles(part) for part, segment in zip(coded, encoder.segments, strict=True)
+                       if is_clipped(segment))
+            norm = math.sqrt(sum(x @ x for x in clipped))
         if norm > clip and not self._noise["by"]:
             self.clipped = (f"{CLIPPED_AT_SITE}: aggregation.clipping scaled its norm from {norm:g} "
                             f"to {clip:g}")
         if self._kind == "masked" and not self._asked["bits"]:
             self._dither_key = masked_parameters.dither_key(part["values"] for part in coded)
-        try:
-            for part, segment, x, is_clipped in each():
-                if encoder.slices and not encoder.slices.includes(segment):
-                    yield {**part, **UNCHANGED}
-                    continue
-                if sparse and segment["role"] != "BUFFER":
-                    yield {**part, **self._masked_sparse(sparse, x, segment, encoder, old[segment["block"]])}
-                    continue
-                if is_clipped and norm > clip:
-                    x[:] = (clip / norm * x).astype(np.float32)
-                x = self._noised(x) if noised else x
-                # The job cannot remove noise from a part of a ciphertext.
-                if self._kind == "encrypted" and segment["role"] != "BUFFER":
-                    for run in untrained(segment):
-                        x[run] = 0
-                yield {**part, **self._fields(x, segment, encoder, old)}
-        except OutOfRange as error:
-            LOG.warning("round %d: %s (found %g)", self._plan["round"], error, error.found)
-            raise
-        if warning := self._rounding.warning():
-            LOG.warning("round %d: %s", self._plan["round"], warning)
+
+        def fields(part: Fields, segment: Fields) -> Fields:
+            if encoder.slices and not encoder.slices.includes(segment):
+                return UNCHANGED
+            if sparse and segment["role"] != "BUFFER":
+                return self._masked_sparse(sparse, _doubles(part), segment, encoder, old[segment["block"]])
+            if masked_parameters.is_asked(self._plan, segment) and norm <= clip and not noised:
+                values = self._wide(np.frombuffer(part["values"], "<f4"), segment, encoder)
+                return {"valueCode": (HIDDEN, {}), "values": values}
+            x = _doubles(part)
+            if is_clipped(segment) and norm > clip:
+                x[:] = (clip / norm * x).astype(np.float32)
+            x = self._noised(x) if noised else x
+            # The job cannot remove noise from a part of a ciphertext.
+            if self._kind == "encrypted" and segment["role"] != "BUFFER":
+                for run in untrained(segment):
+                    x[run] = 0
+            return self._fields(x, segment, encoder, old)
+
+        def protect(part: Fields, segment: Fields) -> Fields:
+            try:
+                protected = part | fields(part, segment)
+            except OutOfRange as error:
+                LOG.warning("round %d: %s (found %g)", self._plan["round"], error, error.found)
+                raise
+            if segment is encoder.segments[-1] and (warning := self._rounding.warning()):
+                LOG.warning("round %d: %s", self._plan["round"], warning)
+            return protected
+
+        return protect
 
     def _of_low_rank(self, part: Fields, segment: Fields, encoder: UpdateEncoder, bits: int,
                      old: Mapping[int, Sliced]) -> Fields:
         if segment["role"] == "BUFFER":
-            return {} if self._kind != "masked" else self._fields(
-                np.frombuffer(part["values"], "<f4").astype(np.float64), segment, encoder, old)
+            return {} if self._kind != "masked" else self._fields(_doubles(part), segment, encoder, old)
         words = np.frombuffer(part["values"], "<i4").astype(np.int64)
         seeds = self.seeds if self._kind == "masked" else ()
         words = masks.masked(words, seeds, bits, self._plan["planId"], segment["index"])
@@ -174,13 +197,21 @@ class ProtectedUpdate:
             return MaskedBuffers(plan, encoder.manifest, segment).encode(
                 x.astype(np.float32), saturated(block[place(segment)]), self._weight, self.seeds)
         if masked_parameters.is_asked(plan, segment):
-            wide = masked_parameters.MaskedParameters(plan, segment)
-            single_words.require_range(encoder, segment, x, wide.max_exponent)
-            self._rounding.add(x, segment, encoder.manifest)
-            return wide.encode(x, self._weight, self._dither_key, self.seeds)
+            return self._wide(x, segment, encoder)
         numbers = single_words.for_masking(plan, encoder, segment, x, self._weight)
         self._rounding.add(x, segment, encoder.manifest)
         return pack(masks.masked(numbers, self.seeds, bits, plan["planId"], segment["index"]), bits)
+
+    def _wide(self, x: masked_parameters.Changes, segment: Fields, encoder: UpdateEncoder) -> bytes:
+        encoding = ring_words.encoding_of(self._plan, segment)
+        single_words.require_range(encoder, segment, x, encoding.max_exponent)
+        self._rounding.add(x, segment, encoder.manifest)
+        payload = encoding.encode(x, self._weight, self._dither_key, self.seeds)
+        if encoding.clamped and not self.clipped:
+            self.clipped = (f"{CLIPPED_AT_SITE}: changes of the tensor "
+                            f"'{tensor_at(encoder.manifest, segment, int(np.abs(x).argmax()))}' have outgrown "
+                            "the range of protection.words: scaled, which follows them in the next round")
+        return payload
 
     def _masked_sparse(self, sparse: SparseUpdate, x: Doubles, segment: Fields, encoder: UpdateEncoder,
                        received: Sliced) -> Fields:

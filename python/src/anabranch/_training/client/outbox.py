@@ -29,17 +29,20 @@ _PACKED_PART_BYTES = 530_000
 
 
 class DenseSegments:
-    """Segments that are encoded whenever they are read. None is larger than its values as float32."""
+    """Segments that are encoded whenever they are read."""
 
-    def __init__(self, segments: Sequence[Fields], encode: Callable[[Fields], Fields]) -> None:
-        self._segments, self._encode = segments, encode
-        self.max_sizes = [SEGMENT_BYTES + FLOAT_BYTES * segment["length"] for segment in segments]
+    def __init__(self, segments: Sequence[Fields], encode: Callable[[Fields], Fields],
+                 sizes: Sequence[int] = ()) -> None:
+        """sizes: The most bytes of each segment's values; by default those of float32."""
+        self._segments, self.encode = segments, encode
+        self.max_sizes = [SEGMENT_BYTES + size
+                          for size in sizes or (FLOAT_BYTES * each["length"] for each in segments)]
 
     def __len__(self) -> int:
         return len(self._segments)
 
     def __iter__(self) -> Iterator[Fields]:
-        return map(self._encode, self._segments)
+        return map(self.encode, self._segments)
 
 
 class Outbox:
@@ -130,10 +133,15 @@ class Outbox:
 
     def protect(self, update: ProtectedUpdate, received: Mapping[int, Sliced]) -> None:
         """Replaces the segments by their clipped, noised, masked or encrypted forms."""
-        if update.changes_segments:
-            with self._spool:
-                self.segments = self._spooled(
-                    update.protect_each(self.segments, self._encoder, received, self._upload.untrained))
+        if not update.changes_segments:
+            return
+        plain, segments = self.segments, self._encoder.segments
+        with self._spool:
+            protect = update.protection_of(plain, self._encoder, received, self._upload.untrained)
+            if isinstance(plain, DenseSegments) and (sizes := update.payload_sizes(self._encoder)):
+                self.segments = DenseSegments(segments, lambda each: protect(plain.encode(each), each), sizes)
+            else:
+                self.segments = self._spooled(map(protect, plain, segments, strict=True))
 
     def _add(self, segment: Fields, coded: Fields, kept: Floats | None) -> None:
         coded = self._upload.compact(segment, coded)

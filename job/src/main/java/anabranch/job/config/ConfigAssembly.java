@@ -6,6 +6,7 @@ import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.privacy.EncryptedSlices;
+import anabranch.protocol.privacy.MaskWords;
 import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.round.AggregationPolicy;
 import anabranch.udf.round.CohortPolicy;
@@ -190,6 +191,8 @@ final class ConfigAssembly {
     training = PlanExtras.withLookahead(training, values.get(EncodingKeys.ENCODING_LOOKAHEAD));
     Lossless lossless = values.get(EncodingKeys.ENCODING_LOSSLESS);
     training = lossless == Lossless.AUTO ? training : lossless.addTo(training);
+    MaskWords words = values.get(PrivacyKeys.WORDS);
+    training = words == MaskWords.WIDE ? training : words.addTo(training);
     training = PlanExtras.withExplicit(training, explicitDefaults());
     return TrainingMethods.ask(
         values.get(ClientKeys.TRAINING_METHOD),

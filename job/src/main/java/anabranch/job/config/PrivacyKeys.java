@@ -11,6 +11,7 @@ import anabranch.job.config.ValueType.WholeNumber;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
+import anabranch.protocol.privacy.MaskWords;
 import anabranch.udf.aggregation.MagnitudeBounds;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.clipping.Clipping;
@@ -71,6 +72,13 @@ final class PrivacyKeys {
           "bits",
           "Bits per masked value, for [smaller uploads in a fixed range](secure-aggregation.md#single-words)."
               + " Without masking, it rounds sums in the same way.");
+  static final ConfigKey<MaskWords> WORDS =
+      TABLE.key(
+          "protection.words",
+          new Choice<>(MaskWords.class),
+          "wide",
+          "With masks between sites, `scaled` sends large tensors in"
+              + " [16 bits per value](secure-aggregation.md#scaled-words).");
   static final ConfigKey<Long> SLICES =
       TABLE.key(
           "protection.slices",

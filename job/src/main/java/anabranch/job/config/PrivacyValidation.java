@@ -19,8 +19,10 @@ import anabranch.protocol.message.Noise.By;
 import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.Protection.Kind;
+import anabranch.protocol.privacy.MaskWords;
 import anabranch.protocol.privacy.Masks;
 import anabranch.protocol.privacy.PrivacyLoss;
+import anabranch.protocol.privacy.ScaledWords;
 import anabranch.udf.choice.Capability;
 import anabranch.udf.privacy.PrivacyPolicy;
 import anabranch.udf.round.clipping.Clipping;
@@ -47,6 +49,7 @@ final class PrivacyValidation {
     validation.keys();
     validation.protection();
     validation.scheme();
+    validation.words();
     validation.slices();
     validation.noiseParameters();
     validation.noiseByJob();
@@ -151,6 +154,29 @@ final class PrivacyValidation {
         SCHEME,
         () -> masksBetweenSites() && checks.get(RoundKeys.COHORT_OVER_SELECTION) > 1,
         whole.formatted("Remove cohort.over-selection"));
+  }
+
+  private void words() {
+    BooleanSupplier isScaled = () -> checks.get(PrivacyKeys.WORDS) == MaskWords.SCALED;
+    checks.refuse(
+        PrivacyKeys.WORDS,
+        () -> isScaled.getAsBoolean() && !masksBetweenSites(),
+        () ->
+            "needs masks between sites. Remove it, or set protection.kind to masked and protection.scheme to between-sites");
+    checks.refuse(
+        PrivacyKeys.WORDS,
+        () ->
+            isScaled.getAsBoolean()
+                && masksBetweenSites()
+                && ImpliedKeys.needsSingleWords(checks::get),
+        () ->
+            "cannot be combined with protection.bits, a sparse or shared encoding, or noise.by: job. Remove one of them");
+    refuse(
+        PrivacyKeys.WORDS,
+        RoundKeys.COHORT_SIZE,
+        () -> isScaled.getAsBoolean() && checks.get(RoundKeys.COHORT_SIZE) > ScaledWords.MAX_SITES,
+        "16 bits are too coarse for a sum of more than %d sites. Remove protection.words"
+            .formatted(ScaledWords.MAX_SITES));
   }
 
   private void slices() {

@@ -40,6 +40,7 @@ public final class RunKeys {
           "protection.kind",
           "protection.scheme",
           "protection.bits",
+          "protection.words",
           "protection.slices",
           "protection.opening-deadline");
 

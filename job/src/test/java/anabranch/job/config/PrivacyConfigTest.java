@@ -57,6 +57,9 @@ class PrivacyConfigTest {
           between   | protection.opening-deadline=5s                     | no unmasking server
           masked    | protection.scheme=between-sites                    | no unmasking server
           plain sealed | protection.scheme=between-sites                 | there are no masks
+          masked plain | protection.words=scaled                         | needs masks between sites
+          between   | protection.words=scaled protection.bits=16         | cannot be combined
+          between   | protection.words=scaled cohort.size=33 round.quorum=33 cohort.min-available=33 | too coarse
           masked    | round.quorum=2                                     | fewer than 3
           masked    | protection.bits=12 noise.by=job                    | truncated toward 0
           masked    | cohort.size=20 protection.bits=8                   | updates that a sum

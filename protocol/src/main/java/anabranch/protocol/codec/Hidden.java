@@ -74,6 +74,29 @@ public record Hidden() implements ValueCode {
     return word >>> (bit & 7) & (1L << bits) - 1;
   }
 
+  /**
+   * Adds the first packed numbers to a sum, or subtracts them if the sign is −1.
+   *
+   * @param positions of the numbers in the sum; null for its first ones
+   */
+  @Internal
+  public static void addTo(
+      long[] sum, int[] positions, Bytes bytes, int count, int bits, int sign) {
+    byte[] array = bytes.array();
+    int offset = bytes.offset();
+    long low = (1L << bits) - 1;
+    // For these numbers, a whole long lies within the bytes.
+    int inside =
+        positions == null ? Math.min(count, (bytes.length() - Long.BYTES) * Byte.SIZE / bits) : 0;
+    int i = 0;
+    for (int bit = 0; i < inside; i++, bit += bits) {
+      sum[i] += sign * (Payload.word(array, offset + (bit >>> 3)) >>> (bit & 7) & low);
+    }
+    for (; i < count; i++) {
+      sum[positions == null ? i : positions[i]] += sign * numberAt(bytes, i, bits);
+    }
+  }
+
   /** Bytes of so many packed numbers. */
   public static int packedBytes(int count, int bits) {
     return Math.toIntExact(Payload.bytesFor((long) count * bits));

@@ -31,7 +31,7 @@ public final class MaskedParameters {
   private static final int WORD_BITS = 27;
 
   /** Segments up to this length, such as biases and small models, get four words. */
-  private static final int SMALL_SEGMENT = 4096;
+  static final int SMALL_SEGMENT = 4096;
 
   private static final int LANE_BITS = Integer.SIZE;
   private static final long LANE = (1L << LANE_BITS) - 1;
@@ -42,15 +42,17 @@ public final class MaskedParameters {
    *
    * @param totalWeight of the whole cohort
    * @param maxExponent changes are within ±2^maxExponent, unless it is {@link #AUTOMATIC}
+   * @param ring whether large segments are a {@link RingSum} of the same integers
    */
-  public record Terms(long totalWeight, int maxExponent) {
+  public record Terms(long totalWeight, int maxExponent, boolean ring) {
 
     /** Returns the terms for a trained block, or empty if the plan sends single words. */
     public static Optional<Terms> of(Plan plan, int block) {
+      boolean ring = MaskWords.of(plan.training()).isPresent();
       return plan.grids().stream()
           .filter(grid -> grid.block() == block && plan.protectionOrPlain().masksWideParameters())
           .findFirst()
-          .map(grid -> new Terms(plan.protection().totalWeight(), grid.maxExponent()));
+          .map(grid -> new Terms(plan.protection().totalWeight(), grid.maxExponent(), ring));
     }
   }
 
@@ -187,10 +189,17 @@ public final class MaskedParameters {
         total[i] = total[i] * prime + digits[word][i];
       }
     }
-    Arrays.setAll(total, i -> total[i] / scale * totalWeight);
     return total[total.length - 1] == 0
-        ? Optional.of(Arrays.copyOf(total, total.length - 1))
+        ? Optional.of(toChanges(Arrays.copyOf(total, total.length - 1)))
         : Optional.empty();
+  }
+
+  /** Converts sums of the sites' integers to the weighted sums of their changes, in place. */
+  public double[] toChanges(double[] units) {
+    for (int i = 0; i < units.length; i++) {
+      units[i] = units[i] / scale * totalWeight;
+    }
+    return units;
   }
 
   /** Garner's algorithm. With digits around 0, a small negative number has no high digits. */

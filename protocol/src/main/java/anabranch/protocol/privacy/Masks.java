@@ -189,13 +189,16 @@ public final class Masks {
   public void add(long[] sum, SegmentUpdate update, long factor) {
     int[] drawn = update.indexCode() instanceof Seeded seeded ? seeded.draw(sum.length) : null;
     Bytes packed = update.values();
-    Modulus modulus = new Modulus(prime);
-    long sign = Long.signum(factor);
+    int sign = Long.signum(factor);
     long size = Math.abs(factor);
+    if (size == 1) {
+      Hidden.addTo(sum, drawn, packed, update.count(), bits, sign);
+      return;
+    }
+    Modulus modulus = new Modulus(prime);
     for (int i = 0; i < update.count(); i++) {
       long number = Hidden.numberAt(packed, i, bits);
-      sum[drawn == null ? i : drawn[i]] +=
-          sign * (size == 1 ? number : modulus.reduce(size * number));
+      sum[drawn == null ? i : drawn[i]] += sign * modulus.reduce(size * number);
     }
   }
 

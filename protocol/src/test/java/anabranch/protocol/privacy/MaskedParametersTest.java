@@ -26,7 +26,7 @@ class MaskedParametersTest {
   }
 
   private static MaskedParameters encoding(int length) {
-    return new MaskedParameters(segment(length), new MaskedParameters.Terms(TOTAL, 64));
+    return new MaskedParameters(segment(length), new MaskedParameters.Terms(TOTAL, 64, false));
   }
 
   private static int[] all(int length) {

@@ -3,6 +3,7 @@ package anabranch.udf.message;
 
 import anabranch.protocol.Bytes;
 import anabranch.protocol.model.Digest;
+import anabranch.protocol.privacy.RingSum;
 import anabranch.udf.stage.freezing.Movement;
 
 /**
@@ -20,6 +21,7 @@ import anabranch.udf.stage.freezing.Movement;
  * @param directions digest of those that were published with it; null without any
  * @param saturated whether clients keep exceeding the ranges of those
  * @param limited whether its sum on the grid was scaled up less than its weight asked for
+ * @param extent of its sum under masks between sites; null without such a sum
  */
 public record Sealed(
     int segment,
@@ -33,7 +35,8 @@ public record Sealed(
     boolean residualGrew,
     Digest directions,
     boolean saturated,
-    boolean limited) {
+    boolean limited,
+    RingSum.Extent extent) {
 
   public Sealed(
       int segment,
@@ -55,6 +58,7 @@ public record Sealed(
         false,
         null,
         false,
-        false);
+        false,
+        null);
   }
 }

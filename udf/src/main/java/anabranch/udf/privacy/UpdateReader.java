@@ -32,6 +32,7 @@ import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.OpenerKey;
 import anabranch.protocol.privacy.Positions;
+import anabranch.protocol.privacy.RingSum;
 import anabranch.protocol.privacy.StreamedSum;
 import anabranch.protocol.privacy.Tickets;
 import anabranch.protocol.signature.RecordSignature;
@@ -309,7 +310,10 @@ public final class UpdateReader {
           .orElseGet(() -> Ciphers.of(manifest.encryption()).isUpdate(values, part.count()));
     }
     if (protection.masksWideParameters() && segment.role() != Role.BUFFER) {
-      return values.length() == MaskedParameters.payloadBytes(segment, part.count());
+      return values.length() == MaskedParameters.payloadBytes(segment, part.count())
+          || protection.masksBetweenSites()
+              && RingSum.suits(segment)
+              && values.length() == RingSum.scaledBytes(part.count());
     }
     // The exact length of wide buffers depends on the plan, and is checked when they are added.
     return protection.bits() > 0

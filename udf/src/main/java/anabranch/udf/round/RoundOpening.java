@@ -18,6 +18,7 @@ import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Stage;
 import anabranch.protocol.privacy.EncryptedSlices;
 import anabranch.protocol.privacy.ExactSum;
+import anabranch.protocol.privacy.MaskWords;
 import anabranch.protocol.privacy.MaskedBuffers;
 import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.SparseSum;
@@ -111,6 +112,7 @@ final class RoundOpening {
                     policy.round().maxDeadline())),
             policy,
             contributions);
+    training = MaskWords.declare(training, policy.privacy().protection(), manifest);
     if (policy.downlink() != null) {
       training = PlanExtras.withDownlink(training, policy.downlink().encoding().preset());
     }

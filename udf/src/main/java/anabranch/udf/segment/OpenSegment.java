@@ -389,7 +389,7 @@ final class OpenSegment {
     } else if (weight > 0 && !lost && terms().wideParameters() != null) {
       wide =
           wideParameters(segment.index())
-              .mean((SummingRule) terms().rule(), sums.get(), weight)
+              .mean((SummingRule) terms().rule(), sums.get(), weight, store.extent::put)
               .orElse(null);
       lost = wide == null;
     } else if (weight > 0 && !lost && terms().sparse() != null) {
@@ -591,7 +591,9 @@ final class OpenSegment {
                 ? null
                 : Digest.ofContent(directions.array(), directions.offset(), directions.length()),
             hasMoved && Directions.isSaturated(directions),
-            hasMoved && Directions.wasLimited(directions)));
+            hasMoved && Directions.wasLimited(directions),
+            store.extent.get()));
     store.elected.put(null);
+    store.extent.put(null);
   }
 }

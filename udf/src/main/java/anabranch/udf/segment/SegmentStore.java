@@ -2,6 +2,7 @@
 package anabranch.udf.segment;
 
 import anabranch.protocol.Bytes;
+import anabranch.protocol.privacy.RingSum;
 import anabranch.udf.aggregation.DampedFeedback;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.SegmentProgress;
@@ -49,6 +50,9 @@ public final class SegmentStore {
   /** The groups that a masked round voted for, from its step until the version is published. */
   final Value<Bytes> elected;
 
+  /** Of a masked sum, from its step until the version is published. */
+  final Value<RingSum.Extent> extent;
+
   /** What clients project onto under {@code shared-low-rank}, as it is published. */
   final Value<Bytes> directions;
 
@@ -74,6 +78,7 @@ public final class SegmentStore {
     sums = places.value("sums", long[][].class);
     bandSums = places.value("band-sums", long[][].class);
     elected = places.value("elected", Bytes.class);
+    extent = places.value("extent", RingSum.Extent.class);
     directions = places.value("directions", Bytes.class);
     exactSum = places.value("exact-sum", Bytes.class);
     trace = places.value("trace", MovementTrace.class);

@@ -1,25 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.udf.segment;
 
+import anabranch.protocol.codec.Seeded;
 import anabranch.protocol.codec.SegmentTransform;
 import anabranch.protocol.codec.SegmentUpdate;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.MaskedParameters;
 import anabranch.protocol.privacy.Positions;
+import anabranch.protocol.privacy.RingSum;
 import anabranch.udf.aggregation.rule.SummingRule;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.RoundTerms;
 import java.util.Optional;
+import java.util.function.Consumer;
 
-/** Adds up a masked parameter segment in the wide encoding. */
-record WideParameterSum(MaskedParameters encoding, SegmentTransform transform, int length) {
+/**
+ * Adds up a masked parameter segment in the wide encoding.
+ *
+ * @param ring whether its modulus is a power of two
+ */
+record WideParameterSum(
+    MaskedParameters encoding, SegmentTransform transform, int length, boolean ring) {
 
   static WideParameterSum of(ModelManifest manifest, Segment segment, RoundTerms terms) {
     return new WideParameterSum(
         new MaskedParameters(segment, terms.wideParameters()),
         SegmentTransform.of(terms.transform(), manifest, segment),
-        segment.length());
+        segment.length(),
+        terms.wideParameters().ring() && RingSum.suits(segment));
   }
 
   /**
@@ -28,6 +37,13 @@ record WideParameterSum(MaskedParameters encoding, SegmentTransform transform, i
    * @param before null for the first payload
    */
   long[][] add(long[][] before, Order.Fold fold, SegmentUpdate update) {
+    if (ring) {
+      int coefficients = transform.coefficients();
+      long[][] sum = before == null ? new long[][] {RingSum.newSum(coefficients)} : before;
+      int[] drawn = update.indexCode() instanceof Seeded seeded ? seeded.draw(coefficients) : null;
+      RingSum.add(sum[0], update.values(), drawn, Long.signum(fold.weight()));
+      return sum;
+    }
     long[][] sum = before == null ? encoding.newSum(transform.coefficients()) : before;
     int[] positions = new Positions(update.indexCode(), transform.coefficients()).elements();
     if (fold.weight() == 0) {
@@ -38,9 +54,23 @@ record WideParameterSum(MaskedParameters encoding, SegmentTransform transform, i
     return sum;
   }
 
-  /** Returns what the rule makes of the sites' weighted sum, or empty if a mask was wrong. */
-  Optional<ServerStep.Mean> mean(SummingRule rule, long[][] sum, long weight) {
-    return encoding.open(sum).map(totals -> RoundMean.whole(elements(means(rule, totals, weight))));
+  /**
+   * Returns what the rule makes of the sites' weighted sum, or empty if a mask was wrong.
+   *
+   * @param extent receives that of a ring's sum
+   */
+  Optional<ServerStep.Mean> mean(
+      SummingRule rule, long[][] sum, long weight, Consumer<RingSum.Extent> extent) {
+    return open(sum, extent).map(totals -> RoundMean.whole(elements(means(rule, totals, weight))));
+  }
+
+  private Optional<double[]> open(long[][] sum, Consumer<RingSum.Extent> extent) {
+    if (!ring) {
+      return encoding.open(sum);
+    }
+    Optional<RingSum.Opened> opened = RingSum.open(sum[0]);
+    opened.map(RingSum.Opened::extent).ifPresent(extent);
+    return opened.map(each -> encoding.toChanges(each.units()));
   }
 
   /** A rule takes integers. The totals differ too much for one unit, so each has its own. */

@@ -64,6 +64,7 @@ public final class VersionAnnouncer {
 
   private final CommitProofs proofs;
   private final Elections elections;
+  private final Peaks peaks;
   private final PublishedDirections directions;
 
   /** What {@link #first} found, so that not every sealed segment reads all drafts anew. */
@@ -81,6 +82,7 @@ public final class VersionAnnouncer {
     digests = places.entries("digests", Integer.class, Digest.class);
     course = places.value("course", StageHistory.class);
     elections = new Elections(manifest, places.entries("elections", Integer.class, Bytes.class));
+    peaks = new Peaks(manifest, places.entries("peaks", Integer.class, Long.class));
     directions = new PublishedDirections(places.entries("directions", Integer.class, String.class));
     proofs = new CommitProofs(places.entries("transactions", Long.class, Integer.class));
   }
@@ -150,6 +152,7 @@ public final class VersionAnnouncer {
     double squaredChange = 0;
     Movement moved = null;
     int spoiled = 0;
+    long clamped = 0;
     Set<String> growing = new LinkedHashSet<>();
     Set<String> saturated = new LinkedHashSet<>();
     boolean limited = false;
@@ -160,6 +163,8 @@ public final class VersionAnnouncer {
         sealed.remove(slot(sequence, segment.index()));
         parts.add(part);
         elections.record(part);
+        peaks.record(part);
+        clamped += part.extent() == null ? 0 : part.extent().clamped();
         spoiled += part.spoiled() ? 1 : 0;
         if (part.residualGrew()) {
           growing.add(manifest.blocks().get(block).name());
@@ -183,7 +188,9 @@ public final class VersionAnnouncer {
     sealedCounts.remove(sequence);
     Announcement announcement =
         directions.complete(
-            elections.complete(draft.announcement().withBlocks(complete(draft.announcement()))));
+            peaks.complete(
+                elections.complete(
+                    draft.announcement().withBlocks(complete(draft.announcement())))));
     if (announcement.receipts() != null && announcement.receipts().apart()) {
       tellClients(announcement.receipts(), now, out);
       announcement = announcement.withReceipts(announcement.receipts().announced());
@@ -219,7 +226,8 @@ public final class VersionAnnouncer {
                   Instant.ofEpochMilli(now),
                   deltaNorm,
                   movement,
-                  GrowingResiduals.addTo(note(draft.report(), lost, saturated, limited), growing))
+                  GrowingResiduals.addTo(
+                      note(draft.report(), lost, saturated, limited, clamped), growing))
               .withWarning(RoundReport.LOST_SEGMENTS, lost);
       out.accept(
           new OutputRecord(
@@ -235,12 +243,13 @@ public final class VersionAnnouncer {
   }
 
   private static String note(
-      RoundReport report, String lost, Set<String> saturated, boolean limited) {
+      RoundReport report, String lost, Set<String> saturated, boolean limited, long clamped) {
     return Stream.of(
             report.note(),
             lost,
             PublishedDirections.note(saturated),
-            limited ? PublishedDirections.LIMITED : "")
+            limited ? PublishedDirections.LIMITED : "",
+            Peaks.note(clamped))
         .filter(text -> !text.isEmpty())
         .collect(Collectors.joining("; "));
   }
