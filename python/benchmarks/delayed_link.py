@@ -31,6 +31,10 @@ class DelayedBytes(socketserver.ThreadingTCPServer):
     def _frames(self, source: socket.socket, is_upload: bool) -> Iterator[bytes]:
         return iter(lambda: source.recv(1 << 16), b"")
 
+    def _sent_at(self, client: socket.socket, size: int, is_upload: bool) -> float:
+        """When the last byte of a frame leaves, on the monotonic clock."""
+        return time.monotonic()
+
     def _relay(self, source: socket.socket, target: socket.socket, is_upload: bool) -> None:
         target.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         frames: queue.SimpleQueue[tuple[float, bytes] | None] = queue.SimpleQueue()
@@ -45,7 +49,8 @@ class DelayedBytes(socketserver.ThreadingTCPServer):
         threading.Thread(target=deliver, daemon=True).start()
         with contextlib.suppress(OSError):
             for frame in self._frames(source, is_upload):
-                frames.put((time.monotonic() + self.round_trip / 2, frame))
+                sent = self._sent_at(source if is_upload else target, len(frame), is_upload)
+                frames.put((sent + self.round_trip / 2, frame))
         frames.put(None)
 
 

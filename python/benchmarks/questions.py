@@ -10,7 +10,6 @@ VENV is a virtual environment with NVIDIA FLARE. See docs/benchmarks/questions.m
 from __future__ import annotations
 
 import argparse
-import contextlib
 import itertools
 import os
 import pathlib
@@ -30,6 +29,7 @@ PYTHON = pathlib.Path(__file__).resolve().parents[1]
 sys.path[:0] = [str(PYTHON / "src"), str(PYTHON / "tests")]
 from consortium import Consortium, free_ports  # noqa: E402
 from delayed_link import DelayedBytes  # noqa: E402
+from process_tree import cpu_seconds, resident_mib  # noqa: E402
 from submitted_runs import FLARE_SITE, SITES, Peer, start_flare  # noqa: E402
 from table_study import confirm_keys, enroll  # noqa: E402
 
@@ -91,27 +91,8 @@ class Server(Consortium):
 
     def cpu_seconds(self) -> list[float]:
         """Of the server, of all sites with their workers, and of the researcher."""
-        return [_cpu_seconds(self.processes["operator"].pid),
-                sum(_cpu_seconds(self.processes[site].pid) for site in SITES), time.thread_time()]
-
-
-def _family(pid: int) -> Iterator[pathlib.Path]:
-    yield (process := pathlib.Path(f"/proc/{pid}"))
-    for children in process.glob("task/*/children"):
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):  # the thread has ended
-            for child in children.read_text().split():
-                yield from _family(int(child))
-
-
-def _cpu_seconds(pid: int) -> float:
-    """It includes the children that have ended."""
-    return sum(int(ticks) for process in _family(pid) for ticks in
-               (process / "stat").read_text().rpartition(")")[2].split()[11:15]) / os.sysconf("SC_CLK_TCK")
-
-
-def _resident_mib(pid: int) -> int:
-    pages = sum(int((process / "statm").read_text().split()[1]) for process in _family(pid))
-    return pages * os.sysconf("SC_PAGE_SIZE") >> 20
+        return [cpu_seconds(self.processes["operator"].pid),
+                sum(cpu_seconds(self.processes[site].pid) for site in SITES), time.thread_time()]
 
 
 def numpy_seconds() -> float:
@@ -174,7 +155,7 @@ def many(folder: pathlib.Path) -> None:
             print(f"{count:9} {seconds:9.2f} {cpu:6.2f} {len(os.listdir(f'/proc/{pid}/task')):8} "
                   f"{len(os.listdir(f'/proc/{pid}/fd')):12} {len(server.topics()):7} "
                   f"{int(live.split()[-1]) >> 20:14} "
-                  f"{sum(_resident_mib(server.processes[site].pid) for site in SITES):10}", flush=True)
+                  f"{sum(resident_mib(server.processes[site].pid) for site in SITES):10}", flush=True)
 
 
 def main() -> None:

@@ -76,6 +76,15 @@ def main(grid, context):
     strategy = FedAvg(fraction_evaluate=0.0, min_train_nodes=3, min_available_nodes=3)
     strategy.start(grid, ArrayRecord([np.zeros(3, np.float32)]), num_rounds=1)
 """
+FLOWER_PROJECT = """
+[project]
+name = "start"
+version = "1.0.0"
+
+[tool.flwr.app]
+publisher = "anabranch"
+components = {serverapp = "flower_app:server", clientapp = "flower_app:client"}
+"""
 FLARE_SITE = """
 import nvflare.client as flare
 
@@ -116,18 +125,21 @@ def anabranch(folder: pathlib.Path, note: str, _: pathlib.Path) -> Iterator[Subm
 class Peer(contextlib.ExitStack):
     """Runs the programs of a virtual environment."""
 
-    def __init__(self, folder: pathlib.Path, venv: pathlib.Path) -> None:
+    def __init__(self, folder: pathlib.Path, venv: pathlib.Path, **variables: str) -> None:
         super().__init__()
         self._folder, self._log = folder, folder / "log.txt"
+        self.started: list[subprocess.Popen[bytes]] = []
         self._environment = {
             **os.environ, "PATH": f"{venv.absolute()}/bin:{os.environ['PATH']}", "OMP_NUM_THREADS": "1",
-            "FLWR_HOME": str(folder), "FLWR_TELEMETRY_ENABLED": "0", "FLWR_DISABLE_UPDATE_CHECK": "1"}
+            "FLWR_HOME": str(folder), "FLWR_TELEMETRY_ENABLED": "0", "FLWR_DISABLE_UPDATE_CHECK": "1",
+            **variables}
 
     def start(self, *command: object) -> subprocess.Popen[bytes]:
         with self._log.open("a") as log:
             process = subprocess.Popen(list(map(str, command)), cwd=self._folder, env=self._environment,
                                        stdout=log, stderr=log, start_new_session=True)
         self.callback(self._kill, process.pid)
+        self.started.append(process)
         return process
 
     @staticmethod
@@ -141,9 +153,9 @@ class Peer(contextlib.ExitStack):
                 return
         sys.exit(self._log.read_text()[-5000:])
 
-    def await_sites(self, pattern: str) -> None:
+    def await_sites(self, pattern: str, count: int = len(SITES)) -> None:
         deadline = time.monotonic() + 120
-        while len(re.findall(pattern, self._log.read_text())) < len(SITES):
+        while len(re.findall(pattern, self._log.read_text())) < count:
             if time.monotonic() > deadline:
                 sys.exit(self._log.read_text()[-5000:])
             time.sleep(0.2)
@@ -154,8 +166,7 @@ def flower(folder: pathlib.Path, note: str, venv: pathlib.Path) -> Iterator[Subm
     link, *nodes = free_ports(1 + len(SITES))
     (folder / "app").mkdir()
     (folder / "app/flower_app.py").write_text(note + FLOWER_APP)
-    project = PYTHON.parent / "dev/bench/src/main/resources/anabranch/bench/peers/flower_app.toml"
-    (folder / "app/pyproject.toml").write_text(project.read_text())
+    (folder / "app/pyproject.toml").write_text(FLOWER_PROJECT)
     (folder / "config.toml").write_text(
         f'[superlink]\ndefault = "own"\n[superlink.own]\naddress = "127.0.0.1:{link}"\ninsecure = true\n')
     with Peer(folder, venv) as peer:
@@ -167,12 +178,13 @@ def flower(folder: pathlib.Path, note: str, venv: pathlib.Path) -> Iterator[Subm
         yield lambda: peer.run("flwr", "run", "app", "--stream")
 
 
-def start_flare(peer: Peer, folder: pathlib.Path, port: int, sites_port: int) -> pathlib.Path:
+def start_flare(peer: Peer, folder: pathlib.Path, port: int, sites_port: int,
+                sites: Sequence[str] = SITES) -> pathlib.Path:
     """Provisions and starts a server and its sites, and returns the administrator's startup kit."""
     parties = [{"name": "localhost", "type": "server", "fed_learn_port": port},
                {"name": "admin@example.org", "type": "admin", "role": "project_admin"},
                *({"name": site, "type": "client", "connect_to": {"host": "localhost", "port": sites_port}}
-                 for site in SITES)]
+                 for site in sites)]
     builders = ("workspace.WorkspaceBuilder", "static_file.StaticFileBuilder", "cert.CertBuilder",
                 "signature.SignatureBuilder")
     (folder / "project.yml").write_text(json.dumps({
@@ -183,9 +195,9 @@ def start_flare(peer: Peer, folder: pathlib.Path, port: int, sites_port: int) ->
     kits = folder / "kits/start/prod_00"
     resources = kits / "localhost/local/resources.json.default"
     resources.write_text(resources.read_text().replace("/tmp/nvflare", str(folder)))
-    for name in "localhost", *SITES:
+    for name in "localhost", *sites:
         peer.start(kits / name / "startup/sub_start.sh")
-    peer.await_sites("Successfully registered client")
+    peer.await_sites("Successfully registered client", len(sites))
     return kits / "admin@example.org"
 
 
@@ -199,17 +211,20 @@ def flare(folder: pathlib.Path, note: str, venv: pathlib.Path) -> Iterator[Submi
         yield lambda: peer.run("python", "job.py", admin)
 
 
-def await_idle_machine() -> None:
+def await_idle_machine(seconds: float = 3) -> bool:
+    """Returns whether the machine has been idle for this long within 20 tries."""
+
     def busy_seconds() -> float:
         user, nice, system = pathlib.Path("/proc/stat").read_text().split()[1:4]
         return (int(user) + int(nice) + int(system)) / os.sysconf("SC_CLK_TCK")
 
     for _ in range(20):
         before = busy_seconds()
-        time.sleep(3)
-        if busy_seconds() - before < 3 * IDLE_CORES:
-            return
+        time.sleep(seconds)
+        if busy_seconds() - before < seconds * IDLE_CORES:
+            return True
     print("the machine is not idle", flush=True)
+    return False
 
 
 def start(folder: pathlib.Path, peers: argparse.Namespace) -> None:

@@ -20,7 +20,7 @@ import java.util.stream.Stream;
 public record PythonEnvironment(Path folder) {
 
   /** What Anabranch's Python package requires. */
-  public static final List<String> DEPENDENCIES =
+  private static final List<String> DEPENDENCIES =
       List.of(
           "confluent-kafka",
           "cryptography",
@@ -34,15 +34,6 @@ public record PythonEnvironment(Path folder) {
 
   private static final String IS_FIT =
       "import ensurepip, sys, venv; sys.exit(sys.version_info < (3, 15))";
-
-  /** Not {@code --system-site-packages}, which skips the packages of a virtual environment. */
-  private static final String TORCH_PATH =
-      "import importlib.util as u, sys; assert u.find_spec('torch');"
-          + " print(*(p for p in sys.path if p.endswith('-packages')), sep='\\n')";
-
-  private static final String INHERIT =
-      "import pathlib, sys, sysconfig;"
-          + " pathlib.Path(sysconfig.get_path('purelib'), 'inherited.pth').write_text(sys.argv[1])";
 
   /**
    * An environment for one package.
@@ -66,7 +57,7 @@ public record PythonEnvironment(Path folder) {
    */
   public static PythonEnvironment with(String name, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
-    return create(name, "python3", "", requirements, out);
+    return create(name, requirements, out);
   }
 
   /**
@@ -87,30 +78,8 @@ public record PythonEnvironment(Path folder) {
         out);
   }
 
-  /** Uses the PyTorch of {@code interpreter}, because PyPI's build takes 3 GB. */
-  public static PythonEnvironment withTorch(
-      String interpreter, List<String> requirements, PrintStream out)
-      throws IOException, InterruptedException {
-    String inherited;
-    try {
-      inherited = run(List.of(interpreter, "-c", TORCH_PATH));
-    } catch (IOException e) {
-      throw new IOException(
-          ("FLARE's quantization and the pretrained model need PyTorch, but '%s' does not have it:"
-                  + " pass an interpreter that does with --torch-python, or leave those rows out")
-              .formatted(interpreter),
-          e);
-    }
-    return create(
-        "torch-%08x".formatted(List.of(inherited, requirements).hashCode()),
-        interpreter,
-        inherited,
-        requirements,
-        out);
-  }
-
   private static synchronized PythonEnvironment create(
-      String name, String interpreter, String inherited, List<String> requirements, PrintStream out)
+      String name, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
     PythonEnvironment environment =
         new PythonEnvironment(caches().resolve("anabranch").resolve("peers").resolve(name));
@@ -124,7 +93,7 @@ public record PythonEnvironment(Path folder) {
         FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE)) {
       channel.lock();
       if (!Files.exists(installed)) {
-        install(environment, interpreter, inherited, requirements, out);
+        install(environment, requirements, out);
         Files.createFile(installed);
       }
     }
@@ -132,18 +101,11 @@ public record PythonEnvironment(Path folder) {
   }
 
   private static void install(
-      PythonEnvironment environment,
-      String interpreter,
-      String inherited,
-      List<String> requirements,
-      PrintStream out)
+      PythonEnvironment environment, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
     requirePython();
     out.printf("installing %s into %s%n", String.join(", ", requirements), environment.folder);
-    run(List.of(interpreter, "-m", "venv", "--clear", environment.folder.toString()));
-    if (!inherited.isEmpty()) {
-      run(List.of(environment.program("python").toString(), "-c", INHERIT, inherited));
-    }
+    run(List.of("python3", "-m", "venv", "--clear", environment.folder.toString()));
     List<String> install = new ArrayList<>();
     install.add(environment.program("python").toString());
     install.addAll(List.of("-m", "pip", "install", "--quiet", "--disable-pip-version-check"));

@@ -8,11 +8,9 @@ import anabranch.job.config.FederationConfig;
 import anabranch.kafka.broker.FreePort;
 import anabranch.kafka.broker.LocalBrokerProcess;
 import anabranch.kafka.broker.LocalBrokerSettings;
-import anabranch.local.LocalFederation;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -21,7 +19,6 @@ import java.util.Map;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.Callable;
-import java.util.stream.Stream;
 import org.apache.flink.util.FileUtils;
 
 /**
@@ -34,17 +31,11 @@ public final class Testbed implements AutoCloseable {
   private final LocalBrokerProcess broker;
   private final NarrowLine line;
   private final FlinkCluster cluster;
-  private final List<Integer> clientPorts;
   private int federations;
   private boolean used;
 
   private Testbed(
-      Path directory,
-      LocalBrokerProcess broker,
-      NarrowLine line,
-      FlinkCluster cluster,
-      List<Integer> clientPorts) {
-    this.clientPorts = clientPorts;
+      Path directory, LocalBrokerProcess broker, NarrowLine line, FlinkCluster cluster) {
     this.directory = directory;
     this.broker = broker;
     this.line = line;
@@ -63,18 +54,6 @@ public final class Testbed implements AutoCloseable {
    */
   public static Testbed start(ClusterSettings settings, Bandwidth link)
       throws IOException, InterruptedException {
-    return start(settings, link, new SiteLinks(SiteLinks.LOOPBACK), 0);
-  }
-
-  /** Starts the processes, and opens one of {@code links} for each client. */
-  public static Testbed start(ClusterSettings settings, SiteLinks links, int clients)
-      throws IOException, InterruptedException {
-    return start(settings, Bandwidth.UNLIMITED, links, clients);
-  }
-
-  private static Testbed start(
-      ClusterSettings settings, Bandwidth link, SiteLinks links, int clients)
-      throws IOException, InterruptedException {
     Path directory = Files.createTempDirectory("anabranch-bench");
     FlinkCluster cluster = null;
     LocalBrokerProcess broker = null;
@@ -84,15 +63,10 @@ public final class Testbed implements AutoCloseable {
       cluster = FlinkCluster.launch(directory, settings);
       LocalBrokerSettings brokerSettings = LocalBrokerSettings.keptIn(directory.resolve("broker"));
       Set<Integer> taken = new HashSet<>();
-      List<Listener> listeners = new ArrayList<>();
       if (!link.isUnlimited()) {
         int behindTheLine = freePort(taken);
         line = NarrowLine.to(behindTheLine, link);
-        listeners.add(new Listener(behindTheLine, line.port()));
-      }
-      listeners.addAll(openLinks(links, clients, taken));
-      if (!listeners.isEmpty()) {
-        brokerSettings = withClientListeners(brokerSettings, listeners, taken);
+        brokerSettings = withClientListener(brokerSettings, behindTheLine, line.port(), taken);
       }
       Map<String, String> properties = new HashMap<>(brokerSettings.properties());
       if (!settings.syncs()) {
@@ -100,53 +74,30 @@ public final class Testbed implements AutoCloseable {
       }
       broker = LocalBrokerProcess.start(brokerSettings.withProperties(properties));
       cluster.awaitTaskManager();
-      return new Testbed(
-          directory, broker, line, cluster, listeners.stream().map(Listener::advertised).toList());
+      return new Testbed(directory, broker, line, cluster);
     } catch (IOException | IllegalStateException | InterruptedException e) {
       end(cluster, broker, line, directory);
       throw e;
     }
   }
 
-  /** Settings for a broker that others start, with a listener behind a new link for each site. */
-  public static LocalBrokerSettings behindLinks(SiteLinks links, int sites) throws IOException {
-    Set<Integer> taken = new HashSet<>();
-    return withClientListeners(
-        LocalBrokerSettings.temporary(), openLinks(links, sites, taken), taken);
-  }
-
-  private static List<Listener> openLinks(SiteLinks links, int sites, Set<Integer> taken)
-      throws IOException {
-    List<Listener> listeners = new ArrayList<>();
-    for (int site = 0; links.isEmulated() && site < sites; site++) {
-      int port = freePort(taken);
-      listeners.add(new Listener(port, links.open(port)));
-    }
-    return listeners;
-  }
-
-  /** A port of the broker, and that of the relay in front of it. */
-  private record Listener(int port, int advertised) {}
-
-  /** Each listener advertises its relay, so clients keep to it while the job connects directly. */
-  private static LocalBrokerSettings withClientListeners(
-      LocalBrokerSettings settings, List<Listener> listeners, Set<Integer> taken) {
+  /** The listener advertises its relay, so clients keep to it while the job connects directly. */
+  private static LocalBrokerSettings withClientListener(
+      LocalBrokerSettings settings, int port, int relay, Set<Integer> taken) {
     int direct = freePort(taken);
     int controller = freePort(taken);
     Map<String, String> all = new HashMap<>();
     all.put("controller.quorum.voters", "1@localhost:" + controller);
-    all.put("listener.security.protocol.map", "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT");
+    all.put(
+        "listener.security.protocol.map",
+        "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,CLIENTS:PLAINTEXT");
     all.put(
         "listeners",
-        "PLAINTEXT://localhost:%d,CONTROLLER://localhost:%d".formatted(direct, controller));
-    all.put("advertised.listeners", "PLAINTEXT://localhost:" + direct);
-    for (Listener listener : listeners) {
-      String name = ",CLIENTS" + listener.port();
-      all.merge("listener.security.protocol.map", name + ":PLAINTEXT", String::concat);
-      all.merge("listeners", name + "://localhost:" + listener.port(), String::concat);
-      all.merge(
-          "advertised.listeners", name + "://localhost:" + listener.advertised(), String::concat);
-    }
+        "PLAINTEXT://localhost:%d,CONTROLLER://localhost:%d,CLIENTS://localhost:%d"
+            .formatted(direct, controller, port));
+    all.put(
+        "advertised.listeners",
+        "PLAINTEXT://localhost:%d,CLIENTS://localhost:%d".formatted(direct, relay));
     return settings.withPort(direct).withProperties(all);
   }
 
@@ -156,21 +107,10 @@ public final class Testbed implements AutoCloseable {
     return taken.add(port) ? port : freePort(taken);
   }
 
-  /** The broker's address without a link. */
-  public String directAddress() {
-    return broker.bootstrapServers();
-  }
-
-  /** The broker's address for a client, counted from 0. */
-  public String clientAddress(int client) {
-    return clientPorts.isEmpty()
-        ? directAddress()
-        : "localhost:" + clientPorts.get(client % clientPorts.size());
-  }
-
-  /** How clients reach the broker: by their links. */
+  /** How clients reach the broker: by their link, if they have one. */
   public KafkaConnection clientConnection() {
-    return new KafkaConnection(clientAddress(0));
+    return new KafkaConnection(
+        line == null ? broker.bootstrapServers() : "localhost:" + line.port());
   }
 
   /**
@@ -198,21 +138,6 @@ public final class Testbed implements AutoCloseable {
         "bench-" + federations, broker.bootstrapServers(), model, settings);
   }
 
-  /** Creates the topics of a federation whose model the caller publishes. */
-  public FederationConfig federationWithoutModel(List<String> settings) throws ConfigException {
-    federations++;
-    List<String> all =
-        new ArrayList<>(List.of("federation=bench-" + federations, "round.deadline=1h"));
-    all.addAll(settings);
-    try (LocalFederation prepared =
-        LocalFederation.of(all.toArray(String[]::new))
-            .withoutModel()
-            .on(directAddress())
-            .prepare()) {
-      return prepared.config();
-    }
-  }
-
   /** Submits a federation's job and returns when it runs. */
   public RunningJob submit(BenchFederation federation, int parallelism, String stateBackend)
       throws Exception {
@@ -225,13 +150,6 @@ public final class Testbed implements AutoCloseable {
     used = true;
     return RunningJob.submit(
         cluster, config, parallelism, stateBackend, directory.resolve("checkpoints"));
-  }
-
-  /** The broker, the JobManager and the TaskManager. */
-  public Stream<ProcessHandle> serverProcesses() {
-    return usage().entrySet().stream()
-        .filter(entry -> entry.getKey() != MeasuredProcess.CLIENTS)
-        .map(entry -> entry.getValue().process());
   }
 
   /** Processor time that each process has used until now. */

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.bench.round;
 
-import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.protocol.avro.UpdateParts;
 import anabranch.protocol.codec.SegmentUpdate;
@@ -62,9 +61,7 @@ public final class FederationRounds {
     List<SegmentUpdate> update = federation.model().update(federation.config().encoding());
     List<LeanClient> clients =
         IntStream.range(0, wanted.clients())
-            .mapToObj(number ->
-                new LeanClient(
-                    federation, new KafkaConnection(testbed.clientAddress(number)), number, update))
+            .mapToObj(number -> new LeanClient(federation, testbed.clientConnection(), number, update))
             .toList();
     try (RunningJob job =
             testbed.submit(federation, settings.parallelism(), settings.stateBackend());
