@@ -75,8 +75,11 @@ class RotatedGrid(NamedTuple):
         # Without a scale, a site assumes that the heaviest site has changed the tensor as much as it has.
         size = _bounded(own * heaviest, max_exponent) if scale == NO_SCALE else range_of(scale)
         order, rotation, step = self.order(), self.rotation(), self.step(size)
-        units = np.multiply(values[order], 1 / step, dtype=np.float64).clip(-LARGEST_UNITS, LARGEST_UNITS)
-        multiples = np.rint(rotation.forward(units.astype(np.float32)).clip(-self.levels, self.levels))
+        units = np.multiply(values.take(order), 1 / step, dtype=np.float64)
+        if own * self.length / step > LARGEST_UNITS:  # otherwise no value can be that large
+            units.clip(-LARGEST_UNITS, LARGEST_UNITS, out=units)
+        rotated = rotation.forward(units.astype(np.float32))
+        multiples = np.rint(rotated.clip(-self.levels, self.levels, out=rotated)).astype(np.int16)
         if scale == NO_SCALE:
             spread = math.sqrt(np.square(multiples, dtype=np.float64).mean()) / self.levels
             header = _own_size(size if spread else _bounded(own, max_exponent), spread)
@@ -84,7 +87,7 @@ class RotatedGrid(NamedTuple):
             header = np.zeros(HEADER_VALUES, np.int64)
             header[min(max(scale_above(own) - scale + HEADER_VALUES // 2, 0), HEADER_VALUES - 1)] = 1
         sent = np.empty(self.length, np.float32)
-        sent[order] = rotation.inverse(multiples.astype(np.float64)) * step
+        sent[order] = (rotation.inverse(multiples) * step).astype(np.float32)
         words = packed(multiples.astype(np.int64), self.digits, self.sites * self.levels)
         return np.concatenate([packed(header, self.lanes.coarse, self.sites), words]), sent
 
