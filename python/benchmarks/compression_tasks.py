@@ -9,12 +9,14 @@ import dataclasses
 import functools
 import pathlib
 import re
+import zlib
 from collections.abc import Callable
 from typing import Any
 
 import numpy as np
+import pandas as pd
 import torch
-from shared_low_rank import ROOT, Patches, Perceptron, images
+from shared_low_rank import IMAGES, ROOT, Patches, Perceptron, images
 from torch import nn
 
 ENCODER, TOKENS = "sentence-transformers/all-MiniLM-L6-v2", 16
@@ -37,13 +39,18 @@ class Task:
     optimizer: Any = torch.optim.Adam
     groups: torch.Tensor | None = None  # by which the rows are divided, if not by their labels
     settings: dict[str, str] = dataclasses.field(default_factory=dict)
+    sizes: tuple[float, ...] = ()  # the sites' expected shares of the rows, if the task has sites of its own
 
     def divide(self, sites: int, seed: int) -> list[Any]:
+        sites, sizes = len(self.sizes) or sites, np.array(self.sizes or 1)
         random, labels = np.random.default_rng(seed), self.train[1] if self.groups is None else self.groups
         owners = np.empty(len(labels), int)
         for label in labels.unique():
             rows = np.flatnonzero(labels == label)
-            owners[rows] = random.choice(sites, len(rows), p=random.dirichlet([0.5] * sites))
+            shares = random.dirichlet([0.5] * sites)
+            if self.sizes:
+                shares = sizes * (shares + 0.1 / sites) / (sizes @ (shares + 0.1 / sites))
+            owners[rows] = random.choice(sites, len(rows), p=shares)
         return [np.flatnonzero(owners == site) for site in range(sites)]
 
     def fit(self, model: nn.Module, seed: int, number: int, rows: Any) -> None:
@@ -214,4 +221,73 @@ def layers(folder: pathlib.Path) -> Task:
                 settings={"schedule.blocks": "round-robin"})
 
 
-TASKS = {each.__name__: each for each in (head, transformer, mobilenet, lora, mlp, outputs, layers)}
+def raw(_: pathlib.Path) -> Task:
+    """Whether a person has any medical expense, from columns between 0 to 1 and 0 to 30,000."""
+    columns = ["coins", "income", "xage", "female", "educdec", "num", "mhi", "disea", "physlm", "mdeoff",
+               "pioff", "child", "hlthg", "hlthf", "hlthp", "xghindx"]
+    table = pd.read_csv(IMAGES.parent / "hospital/hospital.csv.gz").dropna(subset=columns)
+    x, y = torch.tensor(table[columns].to_numpy("float32")), torch.tensor(table["binexp"].to_numpy())
+    model = nn.Sequential(nn.Linear(len(columns), 2048), nn.ReLU(), nn.Linear(2048, 2))
+    first = model.get_parameter("0.weight")
+    # Each weight and each of its steps is as small as its column is large.
+    first.data /= (size := x.square().mean(0).sqrt())
+    first.register_hook(lambda gradient: gradient / size**2)  # type: ignore[no-untyped-call]
+    return Task(model, (x[::2], y[::2]), (x[1::2], y[1::2]), lambda _: 0.01, 50, steps=20,
+                optimizer=torch.optim.SGD, groups=torch.tensor(table["site"].to_numpy())[::2])
+
+
+def _words(folder: pathlib.Path, split: str, buckets: int) -> Data:
+    """The hashes of each question's first words, after a padding of zeros, and its label."""
+    texts, labels, _ = _banking(folder, split)
+    return torch.tensor([([0] * TOKENS + [1 + zlib.crc32(word.encode()) % (buckets - 1) for word in
+                                          re.findall(r"[a-z']+", text.lower())[:TOKENS]])[-TOKENS:]
+                         for text in texts]), labels
+
+
+read_words = functools.cache(_words)
+
+
+def embedding(folder: pathlib.Path) -> Task:
+    """Most rows get no gradient at a site."""
+    model = nn.Sequential(nn.EmbeddingBag(4096, 32, mode="sum", padding_idx=0), nn.Linear(32, 77))
+    nn.init.normal_(model.get_parameter("0.weight"), std=0.05)
+    return Task(model, read_words(folder, "train", 4096), read_words(folder, "test", 4096), _falling(1e-2),
+                128, steps=12)
+
+
+class Recurrent(nn.Module):
+    def __init__(self) -> None:
+        super().__init__()
+        self.words, self.head = nn.Embedding(1000, 32), nn.Linear(48, 77)
+        self.lstm = nn.LSTM(32, 48, batch_first=True)
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        logits: torch.Tensor = self.head(self.lstm(self.words(x))[0].amax(1))
+        return logits
+
+
+def recurrent(folder: pathlib.Path) -> Task:
+    return Task(Recurrent(), read_words(folder, "train", 1000), read_words(folder, "test", 1000),
+                _falling(3e-2), 64, steps=5)
+
+
+def _perceptron(**more: Any) -> Task:
+    return Task(Perceptron(), _first(12_000, read_images("train")), read_images("t10k"), _falling(0.1), 50,
+                optimizer=torch.optim.SGD, **more)
+
+
+def unequal(_: pathlib.Path) -> Task:
+    return _perceptron(sizes=(0.6, 0.3, 0.06, 0.03, 0.007, 0.003))
+
+
+def dominant(_: pathlib.Path) -> Task:
+    return _perceptron(sizes=(0.96, 0.03, 0.01))
+
+
+def short(_: pathlib.Path) -> Task:
+    """The fewest rounds for which `auto` sends few bits."""
+    return _perceptron(rounds=5)
+
+
+TASKS = {each.__name__: each for each in (head, transformer, mobilenet, lora, mlp, outputs, layers, raw,
+                                          embedding, recurrent, unequal, dominant, short)}

@@ -14,10 +14,11 @@ from anabranch.publish import describe
 class GridRounds:
     """A model of one block. Changes and means are flat vectors in the manifest's order."""
 
-    def __init__(self, shapes, rank=0, max_exponent=64):
+    def __init__(self, shapes, rank=0, max_exponent=64, hides_counts=False):
         arrays = {f"t{number}": np.zeros(shape, np.float32) for number, shape in enumerate(shapes)}
         self.manifest, self.rank, self.max_exponent = describe(model_of(arrays)), rank, max_exponent
         self.length = sum(each.size for each in arrays.values())
+        self.hides_counts = hides_counts
         self.contents, self.residuals, self.number = {}, {}, 0
 
     def play(self, changes, weights, absent=()):
@@ -26,11 +27,12 @@ class GridRounds:
         terms = Terms(self.rank, len(weights), sum(weights.values()), self.max_exponent, self.number, 4)
         present = [site for site in weights if site not in absent]
         weight, mean, self.bits = sum(weights[site] for site in present), np.zeros(self.length), 0
+        typical = -(-terms.total_weight // len(weights)) if self.hides_counts else max(weights.values())
         encoder = LowRankEncoder(terms, self.manifest, lambda index: self.contents.get(index, b""))
         for segment in self.manifest["segments"]:
             span, sums = slice(segment["offset"], segment["offset"] + segment["length"]), 0
             for site in present:
-                encoder.weight, encoder.heaviest = weights[site], max(weights.values()) / weights[site]
+                encoder.weight, encoder.heaviest = weights[site], max(1, typical / weights[site])
                 residual = self.residuals.setdefault(site, np.zeros(self.length, np.float32))[span]
                 change = changes[site][span].astype(np.float32)
                 values, waiting = encoder.with_residual(segment, change, residual)
