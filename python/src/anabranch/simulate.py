@@ -39,6 +39,7 @@ from anabranch._simulation.server.jvm import Jvm
 from anabranch._training.methods.method_api import ClientMethod
 from anabranch._training.methods.registry import by_name
 from anabranch._training.model.model import model_of
+from anabranch._training.model.outline import asks_for_auto, outline_of
 from anabranch._protocol.wire.notices import Notice, SiteNotice
 from anabranch._protocol.privacy.floor import PrivacyFloor
 from anabranch._protocol.privacy.model_key import ModelKey
@@ -157,6 +158,7 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
               else replica(first, model if makes else None) for name in data}
     staged = {name: value for name, value in [("stages", stages), ("blocks", blocks)] if value is not None}
     published = model_of(first)
+    shapes = outline_of(published, local) if asks_for_auto(settings or {}) else None
     manifest = describe(published, local, example=example, micro_batches=micro_batches, base=base,
                         schedule=_schedule_of(settings or {}), **staged)
     peers = Peers(data, published, manifest)
@@ -175,17 +177,20 @@ def simulate(model: Any, fit: Any, datasets: Mapping[str, Any] | Iterable[Any], 
     if "plugins" in config:
         raise AnabranchError("settings cannot name plug-ins in a simulation: pass the jars as plugins=[...]")
     size = FLOAT_BYTES * sum(segment["length"] for segment in manifest["segments"])
-    with Jvm(config, jars, keys=keys, sites=len(data), run_bytes=size * rounds, reuse=True) as jvm, \
+    with Jvm(config, jars, keys=keys, sites=len(data), run_bytes=size * rounds, reuse=True,
+             shapes=shapes) as jvm, \
             tempfile.TemporaryDirectory(prefix="sites-", dir=jvm.folder, ignore_cleanup_errors=True) as folder:
         for warning in jvm.warnings:
             warnings.warn(warning, AnabranchWarning, stacklevel=2)
+        for choice in jvm.choices:
+            console.say(f"encoding: {choice}")
         write(published, {**manifest, "ring": jvm.ring}, Invitation(jvm.publish_to, [jvm.brokers]))
         console.now("starting the job")
         console.say(f"{len(data)} sites, {rounds} rounds; Flink's web UI: {jvm.submit()}")
         for purpose, happens in ("baseline", alone), ("plan", limits["max_memory"]):
             if happens:
                 console.say(extra_calls(purpose))
-        if any(is_checked(str(config.get(key))) for key in ("encoding.preset", "downlink.preset")):
+        if any(map(is_checked, jvm.presets)):
             console.say(ANNOUNCEMENT)
         turn = threading.Lock()
         shared = {"floor": _with_keys(floor, jvm.floor), "on_notice": noticed, "_peers": peers}

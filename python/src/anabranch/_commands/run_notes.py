@@ -7,6 +7,7 @@ import datetime
 import re
 import time
 
+from anabranch._base import documents
 from anabranch._protocol.privacy._schemes import UNMASKING_SERVERS, scheme_of
 from anabranch._researcher.provenance import changed_sites
 from anabranch._researcher.run import Run, explanation
@@ -35,6 +36,13 @@ def note_of(run: Run, with_round: bool = True) -> str:
     if changed := changed_sites(run):
         lost.append(f"the data changed during the run at {', '.join(changed)}")
     return "; ".join(filter(None, [reason, waiting(run) if with_round else "", *lost]))
+
+
+def encoding_facts(run: Run) -> dict[str, str | None]:
+    """What `encoding.preset: auto` has chosen, and the job's newest advice on slow transfers."""
+    advice = (report.get("warnings", {}).get("slow-transfers") for report in reversed(run.reports()))
+    return {"encoding": (documents.read(run.folder / "run.json").get("origin") or {}).get("encoding"),
+            "advice": next(filter(None, advice), None)}
 
 
 def waiting(run: Run) -> str:

@@ -18,7 +18,7 @@ from anabranch._training.client.client import downloaded
 from anabranch.errors import AnabranchError, AnabranchWarning
 from anabranch.join import Result
 
-COMPRESSING = ("encoding.", "downlink.", "protection.bits")  # the beginnings of keys
+COMPRESSING = ("encoding.", "downlink.", "protection.bits", "protection.words")  # the beginnings of keys
 UNCOMPRESSED = {"encoding.lossless": "never"}
 MIN_SEEDS, MAX_SEEDS = 2, 100
 

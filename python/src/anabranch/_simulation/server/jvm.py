@@ -53,6 +53,8 @@ class Jvm:
     brokers: where the broker answers; the model has to be published there before `submit`
     federation: its name
     publish_to: the federation to publish it to. The JVM copies an encrypted federation's model from there
+    choices: what `encoding.preset: auto` has chosen, as sentences
+    presets: of the updates and of the downlink
     ring: the `ring` to publish it with
     floor: the PrivacyFloor with the federation's keys
     folder: a temporary folder that is deleted with the JVM, even if this process is killed
@@ -61,13 +63,14 @@ class Jvm:
     def __init__(self, settings: Mapping[str, object],
                  plugins: Iterable[str | os.PathLike[str]] = (), *,
                  keys: str | os.PathLike[str] | None = None, sites: int | None = None,
-                 run_bytes: int = 0, reuse: bool = False) -> None:
+                 run_bytes: int = 0, reuse: bool = False, shapes: str | None = None) -> None:
         """Starts the broker and creates the topics of a federation with these settings and plug-in jars.
 
         Keys that the protection needs are taken from the folder `keys`, or else created. Unmasking servers
         run in the JVM. With `sites`, a protection that needs more sites is refused.
 
         run_bytes: the model's size times the rounds, by which the JVM's flags are chosen
+        shapes: the outline of the model, for `encoding.preset: auto`
         reuse: whether to take over the JVM of an earlier `with` block, and to keep this one for a later
             block unless an exception ends it. The name of each further federation gets a number
         """
@@ -76,8 +79,9 @@ class Jvm:
         # A JVM cannot unload plug-ins, and their static state would reach the next federation.
         self._keep_seconds = keep_seconds() if reuse and not options else 0
         options += [] if keys is None else [f"--keys={pathlib.Path(keys).expanduser()}"]
-        if sites is not None and {"protection.kind", "privacy.preset"} & set(settings):
+        if sites is not None and (shapes or {"protection.kind", "privacy.preset"} & set(settings)):
             options.append(f"--sites={sites}")
+        options += [f"--shapes={shapes}"] if shapes else []
         build = find_build()
         flags = compiler_flags(_work_bytes(run_bytes, settings, sites or 1))
         launch = Launch.here([f"@{build.options}", *flags], java_arguments(build))
@@ -99,6 +103,7 @@ class Jvm:
             self.floor = kind(allow_signs=floor.pop("allow_signs", "") == "true", **floor)
             self.publish_to = (process.told["publish"] or [self.federation])[-1]
             self.warnings = process.told["warning"]
+            self.choices, self.presets = process.told["encoding"], process.told["preset"]
             self.ring = int((process.told["ring"] or ["4"])[-1])
         except BaseException:
             self.close()

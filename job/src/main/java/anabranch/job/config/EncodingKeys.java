@@ -27,7 +27,7 @@ final class EncodingKeys {
           "encoding.preset",
           new Preset(),
           "dense-f32",
-          "[Compression preset](presets.md) for updates. Cannot be combined with the"
+          "[Compression preset](presets.md) for updates. A submitted run or a simulation may also say [`auto`](presets.md#auto). Cannot be combined with the"
               + " individual encoding keys.");
   static final ConfigKey<Optional<Boolean>> ENCODING_ERROR_FEEDBACK =
       TABLE.key(

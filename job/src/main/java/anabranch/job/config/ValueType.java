@@ -6,6 +6,7 @@ import anabranch.job.encoding.EncodingPresets;
 import anabranch.protocol.codec.EncodingSettings;
 import anabranch.udf.choice.Choices;
 import anabranch.udf.choice.UnknownChoiceException;
+import anabranch.udf.round.CompressionChoice;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Comparator;
@@ -312,6 +313,11 @@ sealed interface ValueType<T> {
 
     @Override
     public Optional<String> explain(String text, IllegalArgumentException rejection) {
+      if (CompressionChoice.AUTO.equals(text)) {
+        return Optional.of(
+            "auto works only as the encoding.preset of a submitted training run or a simulation."
+                + " Move it to the app's settings.yaml, or name a preset");
+      }
       return text.endsWith(")") && !(rejection instanceof NumberFormatException)
           ? Optional.of(rejection.getMessage())
           : Optional.empty();

@@ -21,6 +21,9 @@ import java.util.stream.Collectors;
 /** The table of presets: what is read, refused, documented and measured is what stands here. */
 public final class EncodingPresets {
 
+  /** The preset that sends scaled 16-bit integers. */
+  public static final String DENSE_I16 = "dense-i16";
+
   private static final Pattern WRITTEN = Pattern.compile("([a-z0-9-]+)(?:\\(([^()]*)\\))?");
 
   private static final String KONECNY = "Konečný et al., arXiv 1610.05492";
@@ -56,6 +59,17 @@ public final class EncodingPresets {
               "Halves traffic; deltas below about 1e-5 lose precision",
               "IEEE 754",
               given -> dense(given).with(Quantization.F16)),
+          new EncodingPreset(
+              DENSE_I16,
+              List.of(),
+              DENSE_I16,
+              "All elements as 16-bit integers, scaled to each segment's largest",
+              "16",
+              "[Halves traffic](#scaled-16-bit-integers) at any size of the deltas",
+              "–",
+              given ->
+                  dense(given)
+                      .with(Quantization.affine(Short.SIZE, Fit.SYMMETRIC, Rounding.NEAREST))),
           new EncodingPreset(
               "low-rank",
               List.of(RANK),
@@ -204,7 +218,7 @@ public final class EncodingPresets {
               "bounded-error(0.5)",
               "Fitted low-rank factors or an entropy-coded grid per tensor, within a relative error",
               "Depends on the update",
-              "**Recommended** for [slow links](#bounded-error)",
+              "For [slow links](#bounded-error)",
               "After Vogels et al., arXiv 1905.13727",
               given -> new BoundedError(given.share()).settings()),
           new EncodingPreset(
@@ -213,7 +227,7 @@ public final class EncodingPresets {
               SharedLowRank.GRID_NAME,
               "Rotated values in three levels of a common step; Python sites only",
               "About log₂(2K + 1) at K sites",
-              "**Recommended** for [slow links under secure aggregation](#shared-grid)",
+              "For [slow links under secure aggregation](#shared-grid)",
               "After Suresh et al., arXiv 1611.00429",
               given -> SharedLowRank.GRID.settings()),
           new EncodingPreset(

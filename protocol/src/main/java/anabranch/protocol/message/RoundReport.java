@@ -78,6 +78,9 @@ public record RoundReport(
   /** The code of the warning that the job could not compute some segments. */
   public static final String LOST_SEGMENTS = "lost-segments";
 
+  /** The code of the advice that a setting would shorten the round's transfers. */
+  public static final String SLOW_TRANSFERS = "slow-transfers";
+
   /**
    * What the plan said.
    *

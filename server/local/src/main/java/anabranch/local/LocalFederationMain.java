@@ -16,6 +16,7 @@ import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -35,6 +36,8 @@ import org.slf4j.LoggerFactory;
  *
  * <pre>
  * warning TEXT               settings that can make training diverge
+ * encoding TEXT              what encoding.preset=auto has chosen
+ * preset NAME                of the updates, and then of the downlink
  * floor NAME VALUE           an argument of the sites' PrivacyFloor
  * ring VERSIONS              model.ring
  * publish FEDERATION         where the plain model goes; it is encrypted from there if necessary
@@ -47,7 +50,8 @@ import org.slf4j.LoggerFactory;
  * </pre>
  *
  * <p>{@code --keys=FOLDER} names the user's key files, and {@code --sites=N} the number of sites.
- * {@code --folder=FOLDER} is deleted when the JVM exits.
+ * {@code --shapes=TEXT} describes the model for {@code encoding.preset=auto}. {@code
+ * --folder=FOLDER} is deleted when the JVM exits.
  *
  * <p>After {@code ended}, a line with URL-encoded arguments, separated by spaces, starts another
  * federation on the same broker and Flink cluster. It needs a new name, and cannot load plug-ins.
@@ -60,6 +64,7 @@ final class LocalFederationMain {
   private static final long LOOK_MILLIS = 500;
   private static final String KEYS = "--keys=";
   private static final String SITES = "--sites=";
+  private static final String SHAPES = "--shapes=";
   private static final String FOLDER = "--folder=";
   private static final String END = "end";
   private static final int DELETE_ATTEMPTS = 5;
@@ -114,12 +119,14 @@ final class LocalFederationMain {
   private static boolean run(SimulationCluster cluster, String[] arguments, Input input)
       throws Exception {
     try (SimulationKeys keys = keys(arguments);
-        LocalFederation federation = prepare(cluster, keys)) {
+        LocalFederation federation = prepare(cluster, keys, arguments)) {
       FederationConfig config = federation.config();
       ConvergenceCheck.requireTrainable(config, "settings");
       ConfigWarnings.atStartup(config).forEach(warning -> say("warning " + warning));
       ConfigWarnings.ofStopMetric(config).ifPresent(warning -> say("warning " + warning));
       keys.floor(config).forEach((name, value) -> say("floor " + name + " " + value));
+      say("preset " + config.encoding().preset());
+      say("preset " + config.publicSettings().get("downlink.preset"));
       say("ring " + config.modelRing());
       Topics topics = keys.encrypts() ? federation.createPlainTopics() : config.topics();
       cluster.awaitLeaders(config, topics);
@@ -181,9 +188,14 @@ final class LocalFederationMain {
 
   private static SimulationKeys keys(String[] arguments) throws IOException {
     Path given = values(arguments, KEYS).findFirst().map(Path::of).orElse(null);
-    int sites = values(arguments, SITES).findFirst().map(Integer::valueOf).orElse(MANY);
     return SimulationKeys.of(
-        Stream.of(arguments).filter(each -> !each.startsWith("--")).toList(), given, sites);
+        Stream.of(arguments).filter(each -> !each.startsWith("--")).toList(),
+        given,
+        sites(arguments));
+  }
+
+  private static int sites(String[] arguments) {
+    return values(arguments, SITES).findFirst().map(Integer::valueOf).orElse(MANY);
   }
 
   private static Stream<String> values(String[] arguments, String option) {
@@ -192,13 +204,19 @@ final class LocalFederationMain {
         .map(argument -> argument.substring(option.length()));
   }
 
-  private static LocalFederation prepare(SimulationCluster cluster, SimulationKeys keys)
-      throws ConfigException {
+  private static LocalFederation prepare(
+      SimulationCluster cluster, SimulationKeys keys, String[] arguments)
+      throws ConfigException, IOException {
     DISK.require();
     DISK.reportBeforeHalt(reason -> say("failed " + reason));
+    List<String> chosen =
+        SimulatedEncoding.resolve(
+            keys.local().settings(),
+            values(arguments, SHAPES).findFirst().orElse(""),
+            sites(arguments),
+            explanation -> say("encoding " + explanation));
     // The last setting of a key counts, so the user's own wins.
-    Stream<String> settings =
-        Stream.concat(Stream.of("kafka.keep-updates=false"), keys.local().settings().stream());
+    Stream<String> settings = Stream.concat(Stream.of("kafka.keep-updates=false"), chosen.stream());
     return cluster.prepare(LocalFederation.of(settings.toArray(String[]::new)).keys(keys.local()));
   }
 

@@ -155,7 +155,8 @@ final class RoundClosing {
     boolean success = outcome == RoundOutcome.COMPLETED;
     Mixing mixing = success ? mix(round) : null;
     String shortStep = success ? ProtectedRanges.shortStep(plan, round.complete()) : "";
-    String advice = success ? CompressionAdvice.note(round, policy.downlink(), now) : "";
+    String advice =
+        success ? CompressionAdvice.note(round, policy, manifest, state.registry.size(), now) : "";
     String clipped = success ? settle(round) : "";
     Deliveries deliveries = reporter.deliveries(round);
     AggregationSummary aggregation = reporter.aggregation(round);
@@ -218,6 +219,7 @@ final class RoundClosing {
         reporter
             .report(round, outcome, note, contributions, mixing, now)
             .with(deliveries, aggregation)
+            .withWarning(RoundReport.SLOW_TRANSFERS, advice)
             .withWarning(RoundReport.MISSING_METRIC, best.warning(plan, contributions)),
         published);
   }

@@ -9,6 +9,7 @@ import anabranch.protocol.message.ClientCheckIn;
 import anabranch.protocol.message.Lossless;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.ProtocolVersion;
+import anabranch.protocol.message.RoundReport;
 import anabranch.udf.message.Order;
 import anabranch.udf.message.RecordHeader;
 import anabranch.udf.message.RecordId;
@@ -64,10 +65,11 @@ class SlowLinksTest {
     round(plane, Map.of(Lossless.DOWNLOAD_RATE, rate, Lossless.UPLOAD_RATE, rate));
 
     assertThat(plane.lastReport().note())
-        .isEqualTo(
+        .isEqualTo(plane.lastReport().warnings().getOrDefault(RoundReport.SLOW_TRANSFERS, ""))
+        .matches(
             secondsEachWay == 4
                 ? ""
-                : "transfers took most of the round: encoding.preset: bounded-error would save about 30 of its 40 s");
+                : "transfers took much of the round: encoding.preset: bounded-error would save about 30 of its 40 s, .*");
   }
 
   private static ControlPlane running(PolicyBuilder policy) {

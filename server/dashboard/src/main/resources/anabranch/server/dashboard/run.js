@@ -74,6 +74,7 @@ globalThis.runPage = {
     drawFacts(Object.entries({
       task: run.task, app: (trains || hasCode(run)) && run.app, code: hasCode(run) && run.code, tags: tagsOf(run).join(" · "),
       from: trains && run.from, "secure aggregation": protectionOf(run), "noise added by": run.settings["noise.by"]?.replace(/^none$/, ""),
+      encoding: run.encodingChoice, advice: view.rounds.map(round => round.warnings?.["slow-transfers"]).findLast(Boolean),
       "submitted by": run.submitter, statistics: run.statistics && `run ${run.statistics}`,
       submitted: time(run.submittedAt), started: time(run.startedAt), ended: time(run.endedAt),
       "best version": trains && run.result?.bestVersion?.toString(), digest: trains && run.result?.digest,

@@ -3,7 +3,6 @@ package anabranch.udf.round.notice;
 
 import anabranch.protocol.Internal;
 import anabranch.protocol.codec.BoundedError;
-import anabranch.protocol.codec.EncodingSettings;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.lowrank.SharedLowRank;
 import anabranch.protocol.message.Lossless;
@@ -11,60 +10,114 @@ import anabranch.protocol.message.MethodTerms;
 import anabranch.protocol.message.Noise;
 import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
+import anabranch.protocol.model.ModelManifest;
+import anabranch.protocol.model.ModelOutline;
+import anabranch.udf.round.CompressionChoice;
+import anabranch.udf.round.FederationPolicy;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.Submission;
-import anabranch.udf.version.DownlinkPolicy;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.OptionalDouble;
+import java.util.stream.DoubleStream;
 
-/** Names the setting that would shorten a round in which transfers took most of the time. */
+/** Names the setting that would shorten a round in which transfers took much of the time. */
 @Internal
 public final class CompressionAdvice {
 
-  /** Two bits per parameter, which is more than large tensors need. */
-  private static final double COMPRESSED_SHARE = 1.0 / 16;
+  /** The part of a round that a setting must save. */
+  private static final double WORTHWHILE = 0.25;
+
+  private static final int SLICES = 4;
+  private static final int CIPHER_BITS = 40;
+  private static final double BOUNDED_BITS = 2;
+  private static final double UNCHANGED = Double.POSITIVE_INFINITY;
+
+  /**
+   * A setting, with the bits per value that it leaves in each direction.
+   *
+   * @param proviso empty, or what follows the gain in the advice
+   */
+  private record Remedy(String setting, double upload, double download, String proviso) {}
 
   private CompressionAdvice() {}
 
   /**
    * Returns the text for the report. To limit repetition, only rounds 1, 2, 4 and so on get one.
    *
-   * @param downlink null if versions are published in full
+   * @param sites how many have checked in
    */
-  public static String note(OpenRound round, DownlinkPolicy downlink, long now) {
+  public static String note(
+      OpenRound round, FederationPolicy policy, ModelManifest manifest, int sites, long now) {
     Plan plan = round.plan();
+    OptionalDouble slowest =
+        round.complete().stream()
+            .flatMapToDouble(update -> DoubleStream.of(downRate(update), upRate(update)))
+            .filter(rate -> rate > 0)
+            .min();
     if (Long.bitCount(plan.round()) > 1
         || plan.encoding().reference() != Reference.DELTA
-        || plan.protectionOrPlain().kind() == Protection.Kind.ENCRYPTED) {
+        || slowest.isEmpty()) {
       return "";
     }
-    Optional<String> preset = uplinkPreset(plan);
-    boolean uplink = preset.isPresent();
-    boolean sameBothWays =
-        uplink
-            && plan.encoding().equals(EncodingSettings.DENSE_F32)
-            && !plan.protectionOrPlain().kind().hides();
+    Remedy remedy =
+        remedy(plan, CompressionChoice.of(policy, sites, ModelOutline.of(manifest), slowest));
     double saved = 0;
     for (Submission update : round.complete()) {
-      long download = sameBothWays ? update.payloadBytes() : update.denseBytes();
-      double downRate = update.metrics().getOrDefault(Lossless.DOWNLOAD_RATE, 0.0);
+      // A plain update shows how far lossless compression has shortened the version too.
+      long download =
+          plan.protectionOrPlain().kind() != Protection.Kind.MASKED
+                  && plan.encoding().preset().equals("dense-f32")
+              ? update.payloadBytes()
+              : update.denseBytes();
       // A site has measured no upload before its first one.
-      double upRate =
-          update.metrics().getOrDefault(Lossless.UPLOAD_RATE, plan.round() == 1 ? downRate : 0);
-      double up = uplink ? saving(update, update.payloadBytes(), upRate) : 0;
-      double down = downlink == null ? saving(update, download, downRate) : 0;
-      saved = Math.max(saved, up + down);
+      double upRate = plan.round() == 1 && upRate(update) == 0 ? downRate(update) : upRate(update);
+      double up = saving(update, update.payloadBytes(), remedy.upload(), upRate);
+      double down = saving(update, download, remedy.download(), downRate(update));
+      saved = Math.max(saved, policy.downlink() == null ? up + down : up);
     }
     double seconds = (now - round.openedAt()) / 1000.0;
-    return saved < Math.max(1, seconds / 2)
+    return saved < Math.max(1, WORTHWHILE * seconds)
         ? ""
         : String.format(
             Locale.ROOT,
-            "transfers took most of the round: %s.preset: %s would save about %.0f of its %.0f s",
-            uplink ? "encoding" : "downlink",
-            preset.orElse(BoundedError.NAME),
+            "transfers took much of the round: %s would save about %.0f of its %.0f s%s",
+            remedy.setting(),
             Math.min(saved, seconds),
-            seconds);
+            seconds,
+            remedy.proviso());
+  }
+
+  private static Remedy remedy(Plan plan, CompressionChoice auto) {
+    Protection protection = plan.protectionOrPlain();
+    if (protection.kind() == Protection.Kind.ENCRYPTED) {
+      double bits = plan.encoding().errorFeedback() ? UNCHANGED : (double) CIPHER_BITS / SLICES;
+      return new Remedy("protection.slices: " + SLICES, bits, bits, ", but it needs more rounds");
+    }
+    Optional<String> preset = uplinkPreset(plan);
+    if (preset.isEmpty()) {
+      return new Remedy("downlink.preset: " + BoundedError.NAME, UNCHANGED, BOUNDED_BITS, "");
+    }
+    double bits =
+        protection.kind() == Protection.Kind.MASKED
+            ? Math.log(2.0 * plan.cohort().size() + 1) / Math.log(2)
+            : BOUNDED_BITS;
+    String named = "encoding.preset: " + preset.get();
+    return switch (auto.level()) {
+      case FEW_BITS ->
+          new Remedy(
+              "encoding.preset: auto",
+              bits,
+              BOUNDED_BITS,
+              " (it chooses %s)".formatted(preset.get()));
+      case INT16, FLOAT32 ->
+          new Remedy(
+              named,
+              bits,
+              BOUNDED_BITS,
+              ", but measure its accuracy (auto compresses less, because %s)"
+                  .formatted(auto.reason()));
+    };
   }
 
   /** Empty if the uploads are compressed already, or if no preset fits the plan. */
@@ -82,7 +135,15 @@ public final class CompressionAdvice {
             .filter(name -> protection.masksWideParameters() && protection.clip() == 0);
   }
 
-  private static double saving(Submission update, long bytes, double rate) {
-    return rate > 0 ? Math.max(0, bytes - COMPRESSED_SHARE * update.denseBytes()) / rate : 0;
+  private static double downRate(Submission update) {
+    return update.metrics().getOrDefault(Lossless.DOWNLOAD_RATE, 0.0);
+  }
+
+  private static double upRate(Submission update) {
+    return update.metrics().getOrDefault(Lossless.UPLOAD_RATE, 0.0);
+  }
+
+  private static double saving(Submission update, long bytes, double bits, double rate) {
+    return rate > 0 ? Math.max(0, bytes - bits / Float.SIZE * update.denseBytes()) / rate : 0;
   }
 }

@@ -5,6 +5,7 @@ import static anabranch.server.runs.store.Problems.require;
 
 import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.KafkaConnection;
+import anabranch.job.config.AutoEncoding;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.ConfigWarnings;
 import anabranch.job.config.FederationConfig;
@@ -16,6 +17,7 @@ import anabranch.protocol.message.Openers;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.message.ProtocolVersion;
 import anabranch.protocol.model.Digest;
+import anabranch.protocol.model.ModelOutline;
 import anabranch.protocol.privacy.KeyStream;
 import anabranch.protocol.privacy.Masks;
 import anabranch.server.runs.host.RunNames;
@@ -73,13 +75,18 @@ public record RunAdmission(
    */
   public record Admitted(RunDefinition run, FederationConfig config, List<String> warnings) {}
 
-  /** A submission that has passed the checks. */
+  /**
+   * A submission that has passed the checks.
+   *
+   * @param encoding what {@code encoding.preset: auto} has chosen and why, or null
+   */
   public record Draft(
       List<String> sites,
       List<String> openers,
       Map<String, String> settings,
       FederationConfig config,
-      List<String> warnings) {
+      List<String> warnings,
+      String encoding) {
     public Map<String, String> effective() {
       Map<String, String> effective = new TreeMap<>(config.publicSettings());
       effective.remove("federation");
@@ -88,6 +95,11 @@ public record RunAdmission(
         effective.remove(RunDefinition.SCHEME);
       }
       return effective;
+    }
+
+    /** What the submitter needs to build the initial model. */
+    public Map<String, Object> summary() {
+      return Map.of("sites", sites, "settings", settings, "effective", effective());
     }
   }
 
@@ -133,6 +145,12 @@ public record RunAdmission(
         RunSettings.protection(given) == Protection.Kind.MASKED ? openers(sites, given) : List.of();
     Map<String, String> resolved =
         RunPatience.ofRounds(given, settings.validate(given, sites.size()), sites.size());
+    String encoding = null;
+    if (trains && request.shapes() != null && AutoEncoding.isAsked(resolved)) {
+      AutoEncoding auto = chooseEncoding(resolved, sites, request.shapes());
+      resolved = auto.settings();
+      encoding = auto.explanation();
+    }
     FederationConfig config = settings.validate(resolved, sites.size());
     boolean needsCurrent =
         !trains
@@ -149,7 +167,17 @@ public record RunAdmission(
         "training.extra and the reviewers' signatures take %d bytes, and the limit is %d: move long values into the app",
         offered,
         MAX_OFFER_BYTES);
-    return new Draft(sites, openers, resolved, config, protection.warnings());
+    return new Draft(sites, openers, resolved, config, protection.warnings(), encoding);
+  }
+
+  private AutoEncoding chooseEncoding(Map<String, String> given, List<String> sites, String shapes)
+      throws ConfigException, IOException {
+    return AutoEncoding.choose(
+        given,
+        sites.size(),
+        ModelOutline.parse(shapes),
+        LinkRates.slowest(sites, store.all(damaged -> {})),
+        candidate -> settings.validate(candidate, sites.size()));
   }
 
   /** Whom a submission would involve. */
@@ -176,6 +204,9 @@ public record RunAdmission(
     List<String> sites = draft.sites();
     Map<String, String> resolved = draft.settings();
     FederationConfig config = draft.config();
+    require(
+        !AutoEncoding.isAsked(resolved),
+        "encoding.preset: auto needs the model of a training run: remove it, or upgrade the anabranch package");
     int id;
     do {
       id = store.nextId();
@@ -200,7 +231,8 @@ public record RunAdmission(
             new RunDefinition.Origin(
                 researcher == null ? Researcher.OPERATOR : researcher.name(),
                 upload,
-                request.statistics()),
+                request.statistics(),
+                draft.encoding()),
             null,
             request.sharesJob());
     require(

@@ -19,6 +19,7 @@ import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -78,11 +79,9 @@ final class RemoteSubmissions {
     Documents.decode("the request", body, Labels.class).check();
     RunAdmission.Draft draft =
         intake.preview(Documents.decode("the request", body, Submission.class), researcher);
-    return Map.of(
-        "sites", draft.sites(),
-        "settings", draft.settings(),
-        "effective", draft.effective(),
-        "maxBytes", researcher.maxBytes());
+    Map<String, Object> answer = new HashMap<>(draft.summary());
+    answer.put("maxBytes", researcher.maxBytes());
+    return answer;
   }
 
   /** A repeated request gets the run of the first, also after a restart of the server. */

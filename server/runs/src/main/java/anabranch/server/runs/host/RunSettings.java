@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.server.runs.host;
 
+import anabranch.job.config.AutoEncoding;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.ConvergenceCheck;
 import anabranch.job.config.FederationConfig;
@@ -138,7 +139,8 @@ public final class RunSettings {
     }
     // The unmasking servers agree on their keys later.
     Openers placeholder = OpenerKey.generate(1, 1).get(0).openers();
-    FederationConfig config = load(complete(settings, serverConfig.federation(), placeholder));
+    FederationConfig config =
+        load(complete(AutoEncoding.withoutAuto(settings), serverConfig.federation(), placeholder));
     ConvergenceCheck.requireTrainable(config, "configuration");
     if (config.cohort().minAvailable() > sites) {
       throw new IllegalArgumentException(

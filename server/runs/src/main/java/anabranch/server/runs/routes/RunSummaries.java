@@ -60,6 +60,7 @@ final class RunSummaries {
         .put("from", fixed.from())
         .put("submitter", fixed.submitter())
         .put("statistics", fixed.origin() == null ? null : fixed.origin().statistics())
+        .put("encodingChoice", fixed.origin() == null ? null : fixed.origin().encoding())
         .put("submittedAt", fixed.submittedAt())
         .putPOJO("settings", settings);
   }

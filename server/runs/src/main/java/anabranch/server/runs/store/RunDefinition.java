@@ -51,9 +51,14 @@ public record RunDefinition(
   /**
    * @param upload the id that a researcher's command has chosen, or null for the operator's run
    * @param statistics the run whose result the app gets, or null
+   * @param encoding what {@code encoding.preset: auto} has chosen and why, or null
    */
   @JsonInclude(JsonInclude.Include.NON_NULL)
-  public record Origin(String submitter, String upload, Integer statistics) {}
+  public record Origin(String submitter, String upload, Integer statistics, String encoding) {
+    public Origin(String submitter, String upload, Integer statistics) {
+      this(submitter, upload, statistics, null);
+    }
+  }
 
   public static final String TRAINING = "training";
   public static final String STATISTICS = "statistics";

@@ -19,6 +19,7 @@ import java.util.Map;
  * @param statistics the run whose result is the input, or null
  * @param protocol of the submitter's package; 0 up to release 0.5
  * @param sharesJob whether no model follows, because the run is to use the shared job of its sites
+ * @param shapes of the model, for {@code encoding.preset: auto}; null otherwise, and in a preview
  */
 @Internal
 public record Submission(
@@ -32,7 +33,8 @@ public record Submission(
     String from,
     Integer statistics,
     int protocol,
-    boolean sharesJob) {
+    boolean sharesJob,
+    String shapes) {
 
   /** A run with a job of its own. */
   public Submission(
@@ -46,7 +48,19 @@ public record Submission(
       String from,
       Integer statistics,
       int protocol) {
-    this(task, input, app, archive, signatures, sites, settings, from, statistics, protocol, false);
+    this(
+        task,
+        input,
+        app,
+        archive,
+        signatures,
+        sites,
+        settings,
+        from,
+        statistics,
+        protocol,
+        false,
+        null);
   }
 
   /**
