@@ -11,7 +11,7 @@ from anabranch._apps.archive import is_app
 from anabranch._apps.folder import EXTRA
 from anabranch._base.printable import printable
 from anabranch._commands.output import SHORT_HASH, print_json, print_rows, print_table, table_cell
-from anabranch._commands.run_notes import note_of, state_of
+from anabranch._commands.run_notes import encoding_facts, note_of, state_of
 from anabranch._commands.run_progress import say
 from anabranch._researcher import comparison, provenance, scores
 from anabranch._researcher.run import FETCHERS, OPERATOR, Run
@@ -105,7 +105,7 @@ def describe(run: Run) -> None:
              "newest version" if run.resumable_until else "final version": run.version,
              "rollbacks": scores.rollbacks_text(run),
              "best version": run.best_version, "mean of site scores": scores.score_text(run),
-             "digest": run.digest,
+             "digest": run.digest, **encoding_facts(run),
              "Flink job": run.flink and run.flink["state"], "server release": ", ".join(run.server_releases)
              or None,
              "folder": None if run.folder.parent in FETCHERS else run.folder}

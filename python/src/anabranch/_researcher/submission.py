@@ -41,7 +41,8 @@ from anabranch._researcher.run import Run, read_run
 from anabranch._researcher.upload import Upload
 from anabranch._researcher.weights import load_weights
 from anabranch._tables.preparation import SITE
-from anabranch._training.model.model import model_of
+from anabranch._training.model.model import Model, model_of
+from anabranch._training.model.outline import asks_for_auto, outline_of
 from anabranch.errors import AnabranchError, AnabranchWarning, Away
 from anabranch.publish import _publish
 
@@ -108,16 +109,24 @@ class Submission:
             raise AnabranchError("the list of sites is empty: name some, or leave it out for all")
 
     def training(self, app: App, weights: Weights | None) -> int:
-        created = self._created("training", app.name, app.settings, app.statistics, app,
-                                weights.label if weights else None)
-        with created as (run, where), _code(app, run) as code:
-            model, options = code.make_model(), code.publish_options()
-            if weights:
-                load_weights(model, weights.file, weights.label, options.get("local", ()))
+        with contextlib.ExitStack() as stack:
+            initial, shapes = None, None
+            if asks_for_auto(app.settings):  # the server needs the model's shapes to define the run
+                initial = stack.enter_context(_initial_model(app, weights, self._preview(app)))
+                shapes = outline_of(initial[0], initial[1].get("local", ()))
+            run, where = stack.enter_context(self._created(
+                "training", app.name, app.settings, app.statistics, app, weights and weights.label,
+                shapes=shapes))
+            model, options = initial or stack.enter_context(_initial_model(app, weights, run))
             with seeded(int(run.effective_settings["seed"])):  # stages add modules of their own
-                _publish(model_of(built(model)), where, run.effective_settings["schedule.blocks"],
+                _publish(model, where, run.effective_settings["schedule.blocks"],
                          ring=int(run.effective_settings["model.ring"]), **options)
         return run.id
+
+    def _preview(self, app: App) -> _Draft:
+        answer = self._manager.send("preview", task="training", app=app.name, archive="", signatures=[],
+                                    sites=self._sites, settings=app.settings, protocol=PROTOCOL)
+        return _Draft(0, answer["sites"], answer["settings"], answer["effective"])
 
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
         members = self._members("statistics", own := settings_of_question(settings))
@@ -177,14 +186,14 @@ class Submission:
 
     @contextlib.contextmanager
     def _created(self, task: str, name: str, settings: Mapping[str, str], data: Document | None,
-                 app: App | None = None, origin: str | None = None, shares_job: bool = False
-                 ) -> Iterator[tuple[_Draft, Invitation | Upload]]:
+                 app: App | None = None, origin: str | None = None, shares_job: bool = False,
+                 shapes: str | None = None) -> Iterator[tuple[_Draft, Invitation | Upload]]:
         request = {"task": task, "app": name, "archive": _text(app.archive.content if app else b""),
                    "input": data and _text(documents.encode(data)), "signatures": app.signatures if app
                    else [],
                    "sites": self._sites, "settings": settings, "from": origin,
                    "statistics": app and app.statistics_run, "protocol": PROTOCOL,
-                   "sharesJob": shares_job, **self._labels}
+                   "sharesJob": shares_job, "shapes": shapes, **self._labels}
         with (_uploaded(self._store, request) if isinstance(self._store, Remote)
               else self._published(self._store, request)) as (run, where):
             if task != "training" and len(run.sites) > MAX_SITES:
@@ -233,6 +242,18 @@ def _uploaded(remote: Remote, request: Document) -> Iterator[tuple[_Draft, Uploa
 def _code(app: App, run: _Draft) -> Iterator[AppCode]:
     with imported(app.archive) as module:
         yield AppCode(module, extra_of(run.settings), int(run.effective_settings["seed"]), app.statistics)
+
+
+@contextlib.contextmanager
+def _initial_model(app: App, weights: Weights | None, run: _Draft) -> Iterator[tuple[Model, Document]]:
+    """Yields the model, and the options with which it is published."""
+    with _code(app, run) as code:
+        model, options = code.make_model(), code.publish_options()
+        if weights:
+            load_weights(model, weights.file, weights.label, options.get("local", ()))
+        with seeded(int(run.effective_settings["seed"])):
+            model = model_of(built(model))
+        yield model, options
 
 
 def _text(content: bytes) -> str:

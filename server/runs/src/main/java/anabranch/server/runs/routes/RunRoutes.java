@@ -188,6 +188,11 @@ public final class RunRoutes implements RunSource {
     if (route.equals("login")) {
       return Map.of("kafka", login());
     }
+    if (route.equals("preview")) {
+      return intake
+          .preview(Documents.decode("the request", body, Submission.class), null)
+          .summary();
+    }
     if (route.equals("submit")) {
       Labels labels = Documents.decode("the request", body, Labels.class);
       RunAdmission.Admitted admitted =
