@@ -2,6 +2,7 @@
 """Random intercepts and meta-analyses, against what lme4 2.0.6 and metafor 4.8.0 give for the pooled rows."""
 
 import re
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -9,8 +10,11 @@ from analysis_sites import fitted
 from treatment_study import pooled, tables
 
 from anabranch import AnabranchError
+from anabranch._questions.analyses import random_intercept
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._questions.analyses.newton import symmetric
 from anabranch._questions.disclosure.limits import NO_LIMITS
+from anabranch._questions.totals.program import add_reals
 
 SIZES = {"clinic": 40, "county": 90, "district": 150, "regional": 260, "university": 700}
 OUTCOMES = {"gaussian": "pressure", "binomial": "died", "poisson": "visits"}
@@ -52,8 +56,38 @@ def test_a_random_intercept_allows_for_a_site_without_events_and_for_a_term_of_t
     assert result.site_variance > 1 and result.bse["beds"] > 2 * result.bse["lab"]
 
 
-def test_a_random_intercept_needs_consent():
-    assert Analysis.of(MIXED).is_by_site
+def test_a_term_may_be_rare_at_each_site_or_describe_the_sites():
+    sites = {name: rows.assign(rare=1 * (rows.index < 3), beds=len(rows) % 7)
+             for name, rows in tables(1, SIZES, 0.3).items()}
+    given = MIXED | {"terms": ["lab", "rare", "beds"], "differs_by_site": ["beds"]}
+
+    assert not Analysis.of(given).is_by_site
+    assert fitted(sites, given).params.tolist() == fitted(sites, given, NO_LIMITS).params.tolist()
+    sites["county"].loc[0, "beds"] = 9
+    with pytest.raises(AnabranchError, match="set apart by 'beds'"):
+        fitted(sites, given)
+
+
+def test_the_sums_of_a_random_intercept_do_not_give_the_means_of_the_sites(monkeypatch):
+    """Without the errors, two informations differ only by the products of the three sites' means."""
+    def ranks():
+        sent = []
+
+        def noting(about, arrays, theta):
+            totals = yield from add_reals(about, arrays, theta)
+            sent.append(symmetric(totals[2])[1:-2, 1:-2] * theta[-2] ** 2)
+            return totals
+
+        with mock.patch.object(random_intercept, "add_reals", noting):
+            fitted(tables(1, {"east": 200, "north": 700, "west": 90}, 0.3), MIXED | {
+                "family": "gaussian", "outcome": "pressure",
+                "terms": ["treated", "lab", "age", "sampling", "time", "visits"]})
+        return {np.linalg.matrix_rank(each - sent[-1], 1e-3) for each in sent} - {0}
+
+    assert min(ranks()) == 6
+    monkeypatch.setattr(random_intercept, "BLUR", 0)
+    monkeypatch.setattr(random_intercept, "LEAST_BLUR", 0)
+    assert max(ranks()) <= 3
 
 
 def test_the_meta_analysis_is_that_of_metafor():

@@ -142,7 +142,7 @@ class Analysis:
     @property
     def is_by_site(self) -> bool:
         """Whether the sums have to show each site's own totals."""
-        return self.has_site and not self.only_adjusts or "random" in self.options
+        return self.has_site and not self.only_adjusts
 
     def without_site(self) -> Analysis:
         """The other terms of an analysis that only adjusts for the site."""

@@ -1,13 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 """A GLM whose intercept is normally distributed over the sites. Each site integrates its own out.
 
-No sum belongs to one site. The sums weigh the sites differently at each variance, though, so they can be
-solved for the sites' means. The analysis therefore counts as one that shows each site's totals.
+The sums weigh the sites differently at each variance, so exact sums at several variances could be solved for
+each site's means. Each site therefore adds secret errors, which shrink with the steps of the fit. The sums
+then show about as much as the result and its covariance do.
 """
 
 from __future__ import annotations
 
+import functools
 import math
+from collections.abc import Callable
 
 import numpy as np
 
@@ -23,56 +26,95 @@ from anabranch._questions.analyses.newton import (
     symmetric,
     upper,
 )
-from anabranch._questions.totals.program import FitError, Program, Request, add_reals, counts
+from anabranch._questions.totals.program import FitError, Program, add_reals
 
 FEWEST_SITES = 3
 NODES = 25  # of the adaptive Gauss-Hermite rule
-FIRST_DEVIATION, MODE_STEPS = 0.5, 100
+FIRST_DEVIATION, MODE_STEPS, MOST_EVALUATIONS = 0.5, 100, 300
 LEAST_INFORMATION = 0.1  # about the deviation. Away from the maximum, the true one can be negative
-RATIOS_AT_ONCE, RATIO_ROUNDS = 7, 11
+LONGEST_STEP = 0.75  # times the deviation. At 0, its score is 0 even if that is no maximum
+# The errors, in standard errors. BLUR is their share of the last step, which counts up to FAR.
+BLUR, FAR, TOLERANCE = 0.1, 5, 1e-4
+LEAST_BLUR = 2e-4  # of each entry of the information. It moves a standard error by half as much
+LOSS_BLUR, LOSS_SLACK = 0.1, 1
+# Takes the parameters, the previous ones, and their covariance. The last is the deviation between the sites.
+type Likelihood = Callable[[Array, Array, Array], Evaluation]
 
 
-def fit(model: Glm) -> Program[Document]:
-    start = yield from model.prepare()
-    (sites,), = yield Request("whether the site has an intercept", [counts([len(model.y) > 0])])
+def fit(model: Glm, start: Array, sites: int, seed: int) -> Program[Document]:
+    """model: prepared, and checked within the sites. seed: the site's secret"""
     if sites < FEWEST_SITES:
         raise FitError(f"the variance of a random intercept needs {FEWEST_SITES} sites with complete rows: "
                        'add sites, or use "@site" as a term')
-    names = ["Intercept", *model.design.names]
-    beta, covariance, between, residual = yield from (
-        _gaussian(model, names) if model.family == "gaussian" else _by_quadrature(model, start, names))
-    unscale, unit = model.unscaling(), model.outcome_unit
-    return {"names": names, "params": model.params(beta).tolist(), "nobs": model.design.rows,
-            "clusters": None,
-            "covariance": product(product(unscale, covariance), unscale.T).tolist(), "mean": model.mean,
-            "site_variance": between * unit * unit, "scale": residual * unit * unit}
+    names, is_gaussian = ["Intercept", *model.design.names], model.family == "gaussian"
+    # The pooled fit names any terms that are collinear, or that separate the outcomes.
+    beta, _, pooled = yield from newton(lambda at: model.add_up(model.sums(at), at), start, names)
+    spread = math.sqrt(pooled.dispersion)
+    own = _restricted(model) if is_gaussian else lambda theta, *_: _integrated(model, theta)
+    theta, covariance = yield from _maximized(
+        own if len(model.y) else _without_rows,
+        np.array([*beta, *[spread] * is_gaussian, spread * FIRST_DEVIATION]), np.random.default_rng(seed))
+    between = float(theta[-1] * theta[-1])
+    unscale, unit, size = model.unscaling(), model.outcome_unit, len(names)
+    return {"names": names, "params": model.params(theta[:size]).tolist(), "nobs": model.design.rows,
+            "covariance": product(product(unscale, covariance[:size, :size]), unscale.T).tolist(),
+            "clusters": None, "mean": model.mean,
+            "site_variance": between * unit * unit if between > TOLERANCE * covariance[-1, -1] else 0.0,
+            "scale": float(theta[-2] * theta[-2]) * unit * unit if is_gaussian else 1.0}
 
 
-def _by_quadrature(model: Glm, start: Array, names: list[str]) -> Program[tuple[Array, Array, float, float]]:
-    """Maximum likelihood. The last parameter is the deviation, whose sign does not matter."""
-    def evaluate(theta: Array) -> Program[Evaluation]:
+def _maximized(own: Likelihood, theta: Array, random: np.random.Generator) -> Program[tuple[Array, Array]]:
+    """Newton's method, for sums with errors. Returns the estimate and its covariance."""
+    covariance, step = np.zeros((len(theta), len(theta))), np.zeros(len(theta))
+    loss, distance = math.inf, float(FAR)
+    for _ in range(MOST_EVALUATIONS):
         with np.errstate(all="ignore"):
-            own = _integrated(model, theta)
-        loss, score, half = yield from add_reals("marginal likelihood, score and information", own, theta)
-        information = symmetric(half)
+            blurred = _blurred(own(theta + step, theta, covariance), min(distance, FAR), random)
+        trial, score, half = yield from add_reals("marginal likelihood, score and information, with errors",
+                                                  blurred, theta + step)
+        if not (trial < loss + LOSS_SLACK and np.isfinite(score).all() and np.isfinite(half).all()):
+            step = step / 2
+            continue
+        theta, loss, before = theta + step, float(trial), distance
         try:
-            explained = math.fsum((information[-1, :-1] * product(inverse(information[:-1, :-1]),
-                                                                  information[-1, :-1])).tolist())
-            information[-1, -1] = explained + max(abs(information[-1, -1] - explained), LEAST_INFORMATION)
-        except Singular:  # Newton's method names the terms
-            pass
-        return Evaluation(float(loss), score, information)
-
-    theta, covariance, _ = yield from newton(evaluate, np.append(start, FIRST_DEVIATION),
-                                             [*names, "the deviation between the sites"])
-    return theta[:-1], covariance[:-1, :-1], float(theta[-1] * theta[-1]), 1.0
+            covariance, step = _step(score, symmetric(half), abs(float(theta[-1])))
+        except Singular:
+            break
+        distance = math.sqrt(abs(math.fsum((step * score).tolist())))
+        if max(distance, before) < TOLERANCE:
+            return theta + step, covariance
+    raise FitError("the variance of the random intercept does not converge: remove terms that are constant "
+                   'within each site, or use "@site" as a term')
 
 
-def _integrated(model: Glm, theta: Array) -> list[Array | float]:
+def _blurred(own: Evaluation, distance: float, random: np.random.Generator) -> list[Array | float]:
+    """The errors have the scale of the site's information, so they suit terms with any correlation."""
+    size = len(own.score)
+    sizes, axes = np.linalg.eigh(np.nan_to_num(own.information, posinf=0, neginf=0))
+    root, share = (axes * np.sqrt(np.abs(sizes))) @ axes.T, BLUR / math.sqrt(size)
+    errors = symmetric(random.normal(size=size * (size + 1) // 2))
+    return [own.loss + LOSS_BLUR * random.normal() * bool(own.loss),
+            own.score + share * distance * root @ random.normal(size=size),
+            upper(own.information + max(share * min(distance, 1), LEAST_BLUR) * root @ errors @ root)]
+
+
+def _step(score: Array, information: Array, deviation: float) -> tuple[Array, Array]:
+    """Returns the covariance, and a step that goes uphill."""
+    slopes = product(inverse(information[:-1, :-1]), information[-1, :-1])
+    explained = math.fsum((information[-1, :-1] * slopes).tolist())
+    pull = abs(score[-1] - math.fsum((score[:-1] * slopes).tolist()))
+    information[-1, -1] = explained + max(abs(information[-1, -1] - explained), LEAST_INFORMATION,
+                                          pull / (LONGEST_STEP * deviation))
+    return (covariance := inverse(information)), product(covariance, score)
+
+
+def _without_rows(theta: Array, before: Array, covariance: Array) -> Evaluation:
+    return Evaluation(0.0, np.zeros(len(theta)), np.zeros(covariance.shape))
+
+
+def _integrated(model: Glm, theta: Array) -> Evaluation:
     """The site's loss and score, and by Louis' identity its information."""
     design, family, deviation = model.design, model.distribution.fit, theta[-1]
-    if not len(model.y):
-        return [0.0, np.zeros(len(theta)), upper(np.zeros((len(theta), len(theta))))]
     eta = model.offset + np.concatenate([design.matrix(part) @ theta[:-1] for part in design.chunks()])
     mode, curvature = 0.0, 1.0
     for _ in range(MODE_STEPS):
@@ -95,43 +137,33 @@ def _integrated(model: Glm, theta: Array) -> list[Array | float]:
         plain, mixed, squared = (shares * nodes**power @ at_nodes.curvature for power in range(3))
         information += np.block([[(x.T * plain) @ x, (mixed @ x)[:, None]], [mixed @ x, squared.sum()]])
     score = shares @ scores
-    return [-total, score, upper(information - ((scores - score).T * shares) @ (scores - score))]
+    return Evaluation(-total, score, information - ((scores - score).T * shares) @ (scores - score))
 
 
-def _gaussian(model: Glm, names: list[str]) -> Program[tuple[Array, Array, float, float]]:
-    """Restricted maximum likelihood, by a search for the ratio of the variances whose score is 0."""
-    design, rows, size = model.design, len(model.y), len(names)
-    total, squares = np.zeros(size + 1), np.zeros((size + 1, size + 1))
-    for part in design.chunks():
-        both = np.column_stack([design.matrix(part), model.y[part]])
+def _restricted(model: Glm) -> Likelihood:
+    """Restricted maximum likelihood. The parameter before the last is the deviation within the sites."""
+    rows, size = len(model.y), len(model.design.names) + 2
+    total, squares = np.zeros(size), np.zeros((size, size))
+    for part in model.design.chunks():
+        both = np.column_stack([model.design.matrix(part), model.y[part]])
         total, squares = total + both.sum(axis=0), squares + both.T @ both
-    means = upper(np.outer(total, total)) / max(rows, 1) ** 2
-    within, low, high = upper(squares) - rows * means, 0.0, 1.0
-    yield from newton(lambda at: model.add_up(model.sums(at), at), np.zeros(size),
-                      names)  # finds collinearity
-    for _ in range(RATIO_ROUNDS):
-        places = low + (high - low) * np.arange(RATIOS_AT_ONCE + 2) / (RATIOS_AT_ONCE + 1)
-        ratios = np.square(places[:-1] / (1 - places[:-1]))
-        weights = rows / (1 + rows * ratios)  # of the site's means
-        sums = yield from add_reals("products of the columns at several variances", [
-            weights, within + np.outer(weights, means), np.outer(weights**2, means)], ratios)
-        try:
-            fits = [_at_ratio(weight, products, slopes, design.rows - size)
-                    for weight, products, slopes in zip(*sums, strict=True)]
-        except Singular:
-            raise FitError("the terms and the sites fit the outcome exactly, so it has no variance") from None
-        last = max(next((index for index, each in enumerate(fits) if each[0] <= 0), len(fits)) - 1, 0)
-        low, high = places[last], places[last + 1]
-    _, beta, covariance, residual = fits[last]
-    return beta, covariance, float(ratios[last]) * residual, residual
+    means = np.outer(total, total) / max(rows, 1) ** 2
+    return functools.partial(_scored, rows, squares - rows * means, means)
 
 
-def _at_ratio(weight: float, products: Array, slopes: Array, df: int) -> tuple[float, Array, Array, float]:
-    """Returns twice the score, and the coefficients, their covariance and the residual variance."""
-    whole, lost = inverse(symmetric(products)), symmetric(slopes)
-    contrast = whole[-1] / whole[-1, -1]  # which gives a row's residual
-    bread = whole[:-1, :-1] - np.multiply.outer(contrast[:-1], whole[-1, :-1])
-    residual = 1 / float(whole[-1, -1]) / df
-    score = (math.fsum((contrast * product(lost, contrast)).tolist()) / residual
-             + math.fsum((bread * lost[:-1, :-1]).ravel().tolist()) - weight)
-    return score, -contrast[:-1], bread * residual, residual
+def _scored(rows: int, within: Array, means: Array, theta: Array, before: Array, covariance: Array
+            ) -> Evaluation:
+    """Fisher's scoring, which needs no loss. within, means: the products of the regressors and the outcome"""
+    contrast, (residual, between) = np.append(-theta[:-2], 1), theta[-2:] ** 2
+    # The degrees of freedom that the coefficients take from this site. They change little between steps.
+    lost_within, lost_between = ((covariance[:-2, :-2] * each[:-1, :-1]).sum() for each in (
+        within / before[-2] ** 2, rows * means / (before[-2] ** 2 + rows * before[-1] ** 2)))
+    df_within, df_between = rows - 1 - lost_within, 1 - lost_between
+    total, slopes = residual + rows * between, np.array([1, rows])
+    products = within / residual + rows * means / total
+    score = slopes * (rows * contrast @ means @ contrast / total - df_between) / total / 2
+    score[0] += (contrast @ within @ contrast / residual - df_within) / residual / 2
+    expected = (np.outer(slopes, slopes) * df_between / total**2 + np.diag([df_within / residual**2, 0])) / 2
+    information = np.pad(products[:-1, :-1], (0, 2))
+    information[-2:, -2:] = 4 * np.outer(theta[-2:], theta[-2:]) * expected - np.diag([0, 2 * score[1]])
+    return Evaluation(0.0, np.append(products[:-1] @ contrast, 2 * theta[-2:] * score), information)

@@ -40,7 +40,7 @@ def without_intercepts(fit: Document) -> str:
 
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
     if "random" in analysis.options:
-        return random_intercept.fit(Glm(analysis, rows, limits))
+        return _random(Glm(analysis, rows, limits), limits, rows.seed("random intercept"))
     if "penalty" in analysis.options:
         return Glm(analysis, rows, limits).fit_penalized(analysis["penalty"])
     if analysis.only_adjusts:
@@ -49,6 +49,16 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
             or analysis.has_bounded_link or analysis["family"] == NEGATIVE_BINOMIAL):
         return (_within_bounds if analysis.has_bounded_link else _plain)(Glm(analysis, rows, limits))
     return _with_comparison(Glm(analysis, rows, limits), limits)
+
+
+def _random(model: Glm, limits: Limits, seed: int) -> Program[Document]:
+    """A large variance gives the fit with an intercept for each site, so the checks are those of that fit."""
+    own = OwnIntercept(model, limits)
+    first: list[Program[Any]] = [model.prepare(), own.tests()]
+    start, refusal = yield from together(first)
+    yield from own.count(refusal)
+    yield from model.design.require_low_leverage(own.weights(), [own.rows])
+    return (yield from random_intercept.fit(model, start, own.sites, seed))
 
 
 def _within_bounds(model: Glm) -> Program[Document]:
@@ -116,7 +126,7 @@ class OwnIntercept:
     """rows: the indices of all the site's rows, or none if its intercept is infinite, as without events"""
 
     def __init__(self, model: Glm, limits: Limits) -> None:
-        self._model, self._limits, self._sites = model, limits, 0
+        self._model, self._limits, self.sites = model, limits, 0
         y, family = model.y, model.family
         is_finite = family in ("gaussian", "gamma") or y.any() and (family != "binomial" or not y.all())
         self.rows = np.arange(len(y) * bool(is_finite))
@@ -150,9 +160,9 @@ class OwnIntercept:
         """The other checks, after the model has checked the sums of all rows. refusal: from `tests`"""
         def sites() -> Program[None]:
             (total,), = yield Request("whether the site has an intercept", [counts([len(self._model.y) > 0])])
-            self._sites = int(total)
-            self._limits.require_rows(len(design.names) + self._sites, pooled=design.rows)
-            design.require_more_rows(len(design.names) + self._sites)
+            self.sites = int(total)
+            self._limits.require_rows(len(design.names) + self.sites, pooled=design.rows)
+            design.require_more_rows(len(design.names) + self.sites)
 
         if refusal:
             raise refusal
@@ -173,7 +183,7 @@ class OwnIntercept:
         beta, bread, last = yield from newton(self._evaluate, np.zeros(len(design.names)), design.names,
                                               "constant within each site", design.rows * self._scale())
         self.fitted = self._model.at(beta, bread, self._intercept(beta))
-        return (yield from self._model.slopes(self.fitted, last, self._sites))
+        return (yield from self._model.slopes(self.fitted, last, self.sites))
 
     def _intercept(self, beta: Array) -> float:
         model = self._model
