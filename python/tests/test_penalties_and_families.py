@@ -22,6 +22,7 @@ TERMS = {"terms": ["treated", "age", "lab", "sampling", "ward"], "categories": {
 DEATH = {"kind": "glm", "family": "binomial", "outcome": "died"}
 PRESSURE = DEATH | {"family": "gaussian", "outcome": "pressure"}
 VISITS = DEATH | {"family": "poisson", "outcome": "visits"}
+STAY = DEATH | {"family": "gamma", "outcome": "time"}
 COX = {"kind": "cox", "time": "time", "event": "relapse"}
 LASSO = {"penalty": {"l1_ratio": 1}}
 
@@ -39,6 +40,30 @@ def test_the_coefficients_are_those_of_glmnet(given, l1_ratio, strength, expecte
                     given | TERMS | {"penalty": {"l1_ratio": l1_ratio, "lambda": strength}})
 
     assert result.params.tolist() == pytest.approx(expected, rel=1e-6)
+
+
+# For "@site", glmnet has an indicator for each site, with the penalty factor 0.
+@pytest.mark.parametrize(("given", "strength", "expected"), [
+    (PRESSURE | {"weights": "sampling"}, 0.4, [115.4671, -2.239788, 0.1037964, 3.044615]),
+    (DEATH | {"weights": "sampling"}, 0.02, [-1.301678, -0.2779887, 0.01952004, 0.6422467]),
+    (COX | {"weights": "sampling"}, 0.05, [-0.2389948, 0.01627874, 0.607307]),
+    (DEATH | {"terms": ["treated", "age", "lab", "@site"]}, 0.02, [-0.3260732, 0.02161666, 0.6850973]),
+    (DEATH | {"link": "probit"}, 0.02, [-0.8679789, -0.192083, 0.01328967, 0.4405277]),
+    (STAY, 0.02, [5.741088, 0.2172047, -0.01146425, -0.4133878])])
+def test_a_penalty_takes_weights_the_site_and_other_links(given, strength, expected):
+    result = fitted(tables(1, SIZES, 0.3), {"terms": ["treated", "age", "lab"]} | given | {
+        "penalty": {"l1_ratio": 0.5, "lambda": strength}})
+
+    assert result.params.tolist() == pytest.approx(expected, rel=1e-6)
+
+
+@pytest.mark.full
+@pytest.mark.parametrize("given", [DEATH | {"terms": ["lab", "time", "@site"]},
+                                   DEATH | {"weights": "sampling"}, COX | {"weights": "sampling"}])
+def test_cross_validation_takes_weights_and_the_site(given):
+    result = fitted(tables(1, SIZES, 0.3), {"terms": ["lab", "age"]} | given | LASSO)
+
+    assert 0.5 < result.params["lab"] < 1 and result.strength < result.cross_validation["lambda"][0] / 10
 
 
 @pytest.mark.slow
@@ -90,7 +115,9 @@ def test_a_category_that_is_rare_in_a_fold_is_refused():
     (DEATH, "Probit", ["treated", "lab", "site"]),
     (DEATH | {"errors": "robust"}, "CLogLog", ["treated", "lab"]),
     (DEATH, "Log", ["treated", "age"]), (DEATH, "Identity", ["treated", "sampling"]),
-    (VISITS, "Identity", ["treated", "age"])])
+    (VISITS, "Identity", ["treated", "age"]), (VISITS, "Sqrt", ["treated", "age"]),
+    (PRESSURE | {"outcome": "time"}, "Log", ["treated", "lab"]),
+    (STAY, "InversePower", ["treated", "age"]), (STAY, "Identity", ["treated", "age"])])
 def test_a_link_gives_the_fit_of_statsmodels(given, link, terms):
     sites = tables(5)
     rows, family = pooled(sites), getattr(sm.families,
@@ -98,13 +125,27 @@ def test_a_link_gives_the_fit_of_statsmodels(given, link, terms):
     expected = sm.GLM(rows[given["outcome"]], matrix(rows, terms), family).fit(
         atol=1e-11, tol_criterion="params", cov_type="HC0" if "errors" in given else "nonrobust")
 
-    result = fitted(sites, given | {"link": link, "terms": [each.replace("site", "@site") for each in terms]})
+    result = fitted(sites, given | {"link": link.removesuffix("Power"),
+                                    "terms": [each.replace("site", "@site") for each in terms]})
 
     shown = slice(1, 3) if "site" in terms else slice(None)
     assert [*result.params, *result.bse, result.llf] == pytest.approx(
         [*expected.params[shown], *expected.bse[shown], expected.llf], rel=1e-6)
     if "site" not in terms:
         assert result.predict(rows) == pytest.approx(expected.predict(), rel=1e-6)
+
+
+@pytest.mark.parametrize(("family", "link"), [("gaussian", "log"), ("gamma", "inverse")])
+def test_the_marginal_means_of_a_link_follow_the_unit_of_the_outcome(family, link):
+    sites = {name: rows.assign(time=1e-9 * rows["time"]) for name, rows in tables(5).items()}
+
+    result = fitted(sites, STAY | {"family": family, "link": link, "terms": ["treated"],
+                                   "marginal": "treated"})
+
+    arms = pooled(sites).groupby("treated")["time"]
+    np.testing.assert_allclose(result._fit["marginal"]["params"], arms.mean(), 1e-6)
+    np.testing.assert_allclose(np.diagonal(result._fit["marginal"]["covariance"]),
+                               arms.var(ddof=0) / arms.size(), 1e-5)
 
 
 def test_a_fit_at_the_bound_of_a_link_has_no_result():
@@ -150,7 +191,10 @@ def test_counts_without_overdispersion_are_refused():
     (DEATH | {"penalty": {"alpha": 1}}, "penalty needs the key l1_ratio"),
     (DEATH | {"penalty": {"l1_ratio": 1, "lambda": 1, "folds": 5}},
      "a penalty with lambda has no key 'folds'"),
-    (COX | LASSO | {"weights": "w"}, "penalty does not work with weights")])
+    (DEATH | LASSO | {"link": "log"}, "penalty does not work with the log link"),
+    (COX | LASSO | {"weights": {"propensity": {"treatment": "treated", "terms": ["age"]}}},
+     "penalty does not work with propensity weights"),
+    (COX | LASSO | {"missing": {"impute": 5}}, "penalty does not work with missing")])
 def test_a_wrong_question_is_refused(given, message):
     with pytest.raises(AnabranchError, match=re.escape(message)):
         Analysis.of(given | TERMS)

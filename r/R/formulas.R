@@ -34,6 +34,7 @@ column_of <- function(part, keys) {
   if (is.name(part)) return(as.character(part))
   switch(function_of(part),
     "(" = column_of(part[[2]], keys),
+    "|" = refuse(part, "only fed_glm() has a random effect, and only (1 | site)"),
     log = {
       input <- column_of(arguments_of(part, function(x) NULL)$x, keys)
       derived(keys, sprintf("log(%s)", input), list(log = input))
@@ -74,6 +75,11 @@ right_side <- function(formula, keys, specials = character(), needs_intercept = 
     key <- function_of(part)
     if (any(colSums(factors)[factors[index, ]] > 1)) refuse(part, "it cannot be part of a product")
     if (key != "offset" && !any(factors[index, ])) next
+    if (key == "|") {
+      if (!deparse1(part) %in% c("1 | site", "1 | `@site`")) refuse(part, "the only random effect is (1 | site)")
+      found$random <- list("@site")
+      next
+    }
     if (!is.null(names(part))) refuse(part, "it takes only columns")
     found[[key]] <- c(found[[key]], lapply(as.list(part)[-1], column_of, keys))
     if (key != "strata" && length(found[[key]]) > 1) refuse(part, paste("a model has only one", key))

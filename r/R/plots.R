@@ -5,6 +5,7 @@ plot.anabranch_result <- function(x, which = NULL, ...) {
   plots <- Filter(Negate(is.null), list(
     forest = if (inherits(x, "anabranch_regression")) plot_forest,
     curves = if (x$analysis$kind == "kaplan-meier") plot_curves,
+    cross_validation = if (!is.null(x[["cross_validation"]])) plot_cross_validation,
     balance = if (!is.null(x[["balance"]])) plot_balance,
     overlap = if (!is.null(x[["overlap"]])) plot_overlap))
   if (!length(plots)) fail("this result has no plot")
@@ -31,16 +32,34 @@ plot_forest <- function(fit, ...) {
   graphics::abline(v = null, lty = 2)
 }
 
+# With competing events, each cause's incidence takes the place of the survival.
 plot_curves <- function(fit, ...) {
-  curves <- split(fit$table, factor(fit$table$group, unique(fit$table$group)))
+  causes <- unique(fit[["incidence"]]$cause)
+  curves <- list()
+  for (group in unique(fit$table$group)) {
+    own <- fit$table[fit$table$group == group, ]
+    if (is.null(causes)) curves[[group]] <- own[c("time", "survival", "low", "high")]
+    for (cause in causes) {
+      curves[[paste0(cause, ", ", group)]] <- own[c("time", paste(c("incidence", "low", "high"), "of", cause))]
+    }
+  }
   colors <- grDevices::palette.colors(length(curves), recycle = TRUE)
   draw(graphics::plot, list(x = NA, xlim = c(0, max(fit$table$time)), ylim = c(0, 1), xlab = fit$analysis$time,
-                            ylab = "survival"), ...)
+                            ylab = if (is.null(causes)) "survival" else "cumulative incidence"), ...)
   for (index in seq_along(curves)) {
-    own <- curves[[index]]
-    graphics::matlines(own$time, own[c("survival", "low", "high")], type = "s", lty = c(1, 3, 3), col = colors[index])
+    graphics::matlines(curves[[index]]$time, curves[[index]][-1], type = "s", lty = c(1, 3, 3), col = colors[index])
   }
-  graphics::legend("bottomleft", names(curves), col = colors, lty = 1, bty = "n")
+  graphics::legend(if (is.null(causes)) "bottomleft" else "topleft", names(curves), col = colors, lty = 1, bty = "n")
+}
+
+plot_cross_validation <- function(fit, ...) {
+  path <- fit$cross_validation
+  low <- path$deviance - path$`std err`
+  high <- path$deviance + path$`std err`
+  draw(graphics::plot, list(x = path$lambda, y = path$deviance, log = "x", ylim = range(low, high), pch = 16,
+                            xlab = "lambda", ylab = "held-out deviance per row"), ...)
+  graphics::segments(path$lambda, low, y1 = high)
+  graphics::abline(v = fit$strength, lty = 2)
 }
 
 plot_balance <- function(fit, ...) {

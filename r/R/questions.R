@@ -8,7 +8,7 @@ question <- function(kind, ...) {
 fed_glm <- function(formula, family = "gaussian", ...) {
   keys <- new_keys(formula)
   own <- c(list(kind = "glm", outcome = column_of(formula[[2]], keys)), family_of(family),
-           right_side(formula, keys, c("offset", "cluster")))
+           right_side(formula, keys, c("offset", "cluster", "|")))
   new_question(c(own, collected(keys)), list(...))
 }
 

@@ -7,7 +7,8 @@ as_result <- function(found) {
     return(structure(lapply(found$analyses, as_result), errors = found$errors, text = found$text,
                      class = "anabranch_study_result"))
   }
-  structure(found, class = c(if ("params" %in% names(found)) "anabranch_regression", "anabranch_result"))
+  kind <- if ("strength" %in% names(found)) "anabranch_penalized" else if ("params" %in% names(found)) "anabranch_regression"
+  structure(found, class = c(kind, "anabranch_result"))
 }
 
 `[[.anabranch_study_result` <- function(x, i) {
@@ -56,6 +57,16 @@ coef.anabranch_regression <- function(object, ...) {
   stats::setNames(object$params, terms_of(object))
 }
 
+coef.anabranch_penalized <- coef.anabranch_regression
+
+vcov.anabranch_penalized <- function(object, ...) {
+  fail("a penalized model has no standard errors, because the penalty biases its coefficients")
+}
+
+confint.anabranch_penalized <- function(object, parm, level = 0.95, ...) {
+  stats::vcov(object)
+}
+
 vcov.anabranch_regression <- function(object, ...) {
   structure(do.call(rbind, as.list(object$covariance)), dimnames = rep(list(terms_of(object)), 2))
 }
@@ -96,6 +107,11 @@ tidy.anabranch_regression <- function(x, conf.int = FALSE, conf.level = 0.95, ex
   found
 }
 
+tidy.anabranch_penalized <- function(x, exponentiate = FALSE, ...) {
+  require_no_more(...)
+  data.frame(term = terms_of(x), estimate = if (exponentiate) exp(x$params) else x$params, lambda = x$strength)
+}
+
 tidy.anabranch_result <- function(x, ...) {
   titles <- c(at_risk = "n.risk", events = "n.event", censored = "n.censor", survival = "estimate",
               low = "conf.low", high = "conf.high", group = "strata")
@@ -107,5 +123,5 @@ glance.anabranch_result <- function(x, ...) {
   list2DF(Filter(Negate(is.null), list(
     logLik = x[["llf"]], AIC = x[["aic"]], deviance = x[["deviance"]], concordance = x[["concordance"]],
     statistic.logrank = x[["logrank"]]$statistic, p.value.logrank = x[["logrank"]]$pvalue,
-    nobs = x[["nobs"]], sites = length(x[["sites"]]))))
+    lambda = x[["strength"]], site.variance = x[["site_variance"]], nobs = x[["nobs"]], sites = length(x[["sites"]]))))
 }

@@ -18,6 +18,8 @@ found <- suppressWarnings(rehearse(study(
   curves = fed_survfit(Surv(dtime, death) ~ factor(hormon, 0:1), c(every = 1, until = 7100)),
   baseline = fed_table1(~ age + size | factor(hormon, 0:1)),
   weighted = fed_glm(death ~ hormon, binomial, weights = propensity(hormon ~ age + nodes + size)),
+  mixed = fed_glm(death ~ hormon + age + (1 | site), binomial),
+  lasso = fed_glm(death ~ hormon + age, binomial, penalty = list(l1_ratio = 1, lambda = 1e-9)),
   summary = question("statistics", columns = "nodes"),
   collinear = fed_glm(death ~ age + older, derive = list(older = list(scale = "age", subtract = -1)))
 ), split(rows, rows$site)), classes = "anabranch_warning")
@@ -36,6 +38,20 @@ test_that("a GLM equals glm(), with missing values of every type", {
   for (type in c("link", "response")) {
     expect_warning(own <- predict(found$main, rows[1:9, ], type), class = "anabranch_warning")
     expect_equal(own, unname(predict(pooled, rows[1:9, ], type)), tolerance = 1e-6)
+  }
+})
+
+test_that("a random intercept and a penalty have the methods that suit them", {
+  pooled <- glm(death ~ hormon + age, binomial, rows)
+  expect_equal(glance(found$mixed)$site.variance, 0)  # the sites are arbitrary
+  expect_equal(coef(summary(found$mixed))[, 1:2], coef(summary(pooled))[, 1:2], tolerance = 1e-3)
+  expect_equal(coef(found$lasso), coef(pooled), tolerance = 1e-5)
+  expect_equal(tidy(found$lasso, exponentiate = TRUE)$estimate, unname(exp(coef(pooled))), tolerance = 1e-5)
+  expect_equal(predict(found$lasso, rows[1:3, ]), unname(predict(pooled, rows[1:3, ])), tolerance = 1e-5)
+  expect_output(print(summary(found$lasso)), "Lasso")
+  expect_error(confint(found$lasso), "no standard errors", class = "anabranch_error")
+  for (other in c(death ~ age + (age | site), death ~ age + (1 | ward))) {
+    expect_error(fed_glm(other), "the only random effect", class = "anabranch_error")
   }
 })
 

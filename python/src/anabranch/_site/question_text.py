@@ -79,6 +79,7 @@ def words_of(task: str, given: Document | None) -> list[str]:
 
 def words_by_name(study: Document | None) -> dict[str, list[str]]:
     return {name: [f"scores the predictions of the model {own.model} against the outcome",
+                   *["fits that model again, and scores each site by the fit of the others"] * own.leaves_out,
                    *_lines({"dataset": own.dataset}), *_preparation(own.analysis.preparation)]
             if isinstance(own := entry.question, Evaluation) else words_of(entry.task, entry.fields())
             for name, entry in Study.read(study).entries.items()}

@@ -67,18 +67,21 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     require_events(analysis, int(total))
     yield from design.standardize({}, None if own.weights is None else own.weights.__getitem__, groups)
     if "penalty" in analysis.options:
-        return (yield from _penalized(analysis, design, rows, folds)) | {"events": int(total)}
+        return (yield from _penalized(analysis, design, rows, folds, own.weights)) | {"events": int(total)}
     return (yield from with_tests(design, own, *(yield from fit_strata(analysis, design, own, int(total)))))
 
 
-def _penalized(analysis: Analysis, design: Design, rows: Rows, folds: list[Array]) -> Program[Document]:
+def _penalized(analysis: Analysis, design: Design, rows: Rows, folds: list[Array], weights: Array | None
+               ) -> Program[Document]:
     def terms_of(flags: Array | None) -> penalized.Terms:
         part = rows if flags is None else Rows({name: each[flags] for name, each in rows.columns.items()})
-        (own := strata.Strata(analysis, part, *follow_up(analysis, part))).begin(design)
+        own = strata.Strata(analysis, part, *follow_up(analysis, part))
+        own.weights = weights if weights is None or flags is None else weights[flags]
+        own.begin(design)
         return own.terms
 
     beta, found = yield from penalized.fit(analysis["penalty"], design, terms_of, folds,
-                                           np.zeros(len(design.names)))
+                                           np.zeros(len(design.names)), weights=weights)
     return found | {"names": design.names, "params": (beta / design.deviations).tolist(), "nobs": design.rows}
 
 

@@ -26,9 +26,10 @@ GLM, COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, APP = KINDS = (
 SHARED_COX, EVALUATION = "cox-shared", "evaluation"
 PERMISSIONS = GLM, COX, SHARED_COX, KAPLAN_MEIER, BOOSTING, TABLE_ONE, EVALUATION  # that a site opts in to
 NEGATIVE_BINOMIAL = "negative-binomial"
-# The first is the default. With each, the likelihood has only one maximum.
-LINKS = {"binomial": ("logit", "probit", "cloglog", "log", "identity"), "poisson": ("log", "identity"),
-         "gaussian": ("identity",), "gamma": ("log",), NEGATIVE_BINOMIAL: ("log",)}
+# The first is the default.
+LINKS = {"binomial": ("logit", "probit", "cloglog", "log", "identity"),
+         "poisson": ("log", "identity", "sqrt"), "gaussian": ("identity", "log"),
+         "gamma": ("log", "inverse", "identity"), NEGATIVE_BINOMIAL: ("log",)}
 FAMILIES = tuple(LINKS)
 BINARY, MULTICLASS, REGRESSION = OBJECTIVES = "binary:logistic", "multi:softprob", "reg:squarederror"
 ATE, ATT, OVERLAP = ESTIMANDS = "ate", "att", "overlap"
@@ -132,8 +133,8 @@ class Analysis:
 
     @property
     def has_bounded_link(self) -> bool:
-        """Whether some coefficients give impossible means, such as a probability above 1."""
-        return self.options.get("link") in ("log", "identity")
+        """Whether some coefficients give impossible means, or some outcomes an impossible intercept."""
+        return self.options.get("link") in ("log", "identity", "inverse", "sqrt")
 
     @property
     def folds(self) -> int:
@@ -288,7 +289,13 @@ class Analysis:
         unusual = {"weights": "weights" in options, "marginal": self.marginal, "missing": self.imputations,
                    f"{errors} errors": errors != "classical", f"{SITE} in a term": self.has_site,
                    f"the {family} family": family in ("gamma", NEGATIVE_BINOMIAL), "link": "link" in options}
-        conflicts = {"random": unusual | {"penalty": "penalty" in options}, "penalty": unusual,
+        of_penalty = unusual | {
+            "weights": False, f"{SITE} in a term": self.is_by_site,
+            f"the {family} family": family == NEGATIVE_BINOMIAL, "link": False,
+            f"the {options.get('link')} link": self.has_bounded_link,
+            f"{errors} errors": errors != ("robust" if "weights" in options else "classical")}
+        conflicts = {"random": unusual | {"penalty": "penalty" in options},
+                     "penalty": {"propensity weights": self.propensity} | of_penalty,
                      "link": {"an offset": self.has_bounded_link and options.get("offset")}}
         for key in filter(options.__contains__, conflicts):
             for other in filter(conflicts[key].get, conflicts[key]):

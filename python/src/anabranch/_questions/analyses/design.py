@@ -165,6 +165,9 @@ class Design:
         self._limits.require_own_design(*views)
         yield from self._limits.require_columns((name, values[part])
                                                 for name, values in self.checked(responses))
+        if weighting := self._rows.weighting:
+            yield from weighting.guard.require_spread(
+                weighting.values[part], ((name, values[part]) for name, values in self.checked(responses)))
         yield from self.require_pooled(*views)
 
     def require_pooled(self, *views: View) -> Program[None]:

@@ -75,6 +75,15 @@ class Family:
         """Whether the observed information is the expected one."""
         return self.is_usual and self.name != "gamma"
 
+    @property
+    def is_linear(self) -> bool:
+        return (self.name, self.link) == ("gaussian", "identity")
+
+    @property
+    def is_concave(self) -> bool:
+        """Whether the observed information is positive everywhere."""
+        return (self.name, self.link) not in (("gaussian", "log"), ("gamma", "identity"))
+
     def means(self, eta: Array) -> tuple[Array, Array, Array]:
         """Also returns their first two derivatives."""
         with np.errstate(all="ignore"):
@@ -82,6 +91,10 @@ class Family:
                 return eta, np.ones(eta.shape), np.zeros(eta.shape)
             if self.link == "log":
                 return (mean := np.exp(eta)), mean, mean
+            if self.link == "inverse":
+                return 1 / eta, -1 / eta**2, 2 / eta**3
+            if self.link == "sqrt":
+                return np.where(eta > 0, eta * eta, np.nan), 2 * eta, np.full(eta.shape, 2.0)
             if self.link == "probit":
                 density = np.exp(-eta * eta / 2) / math.sqrt(2 * math.pi)
                 return special().ndtr(eta), density, -eta * density
@@ -100,6 +113,12 @@ class Family:
             rest = self._rest(eta, mean)
             residual, variance, growth = np.where(y > 0, rest, -mean), mean * rest, rest - mean
             deviance = -2 * np.log(np.where(y > 0, mean, rest))
+        elif self.name == "gaussian":
+            residual, variance, growth = y - mean, np.ones(len(y)), 0 * mean
+            deviance = residual * residual
+        elif self.name == "gamma":
+            residual, variance, growth = y - mean, mean * mean, 2 * mean
+            deviance = 2 * (residual / mean - np.log(y / mean))
         else:
             residual, variance, growth = y - mean, mean * (1 + self.alpha * mean), 1 + 2 * self.alpha * mean
             deviance = 2 * (xlogy(y, y / mean) - (residual if not self.alpha else (y + 1 / self.alpha) * (
@@ -116,9 +135,11 @@ class Family:
 
     def expected(self, eta: Array) -> Array | float:
         """The expected curvature of each row, where that differs from the observed one."""
-        if self.name == "gamma":
+        if self.name == "gamma" and self.is_usual:
             return 1.0
         mean, slope, _ = self.means(eta)
+        if self.name in ("gaussian", "gamma"):
+            return np.square(slope / mean if self.name == "gamma" else slope)
         rest = self._rest(eta, mean) if self.name == "binomial" else 1 + self.alpha * mean
         return np.asarray(slope * slope / (mean * rest))
 
@@ -126,15 +147,17 @@ class Family:
         """About the intercept of the model without terms."""
         if self.link == "identity":
             return mean
-        odds = (mean if self.link == "log" else -_log(1 - mean) if self.link == "cloglog"
+        if self.link in ("inverse", "sqrt"):
+            return 1 / mean if self.link == "inverse" else math.sqrt(mean)
+        odds = (mean if self.link == "log" else -logarithm(1 - mean) if self.link == "cloglog"
                 else mean / (1 - mean))
-        return _log(odds / exposure) / (PROBIT_SCALE if self.link == "probit" else 1)
+        return logarithm(odds / exposure) / (PROBIT_SCALE if self.link == "probit" else 1)
 
     @property
     def is_count(self) -> bool:
         return self.name in ("poisson", NEGATIVE_BINOMIAL)
 
 
-def _log(value: float) -> float:
+def logarithm(value: float) -> float:
     """Unlike that of floats, this logarithm is correctly rounded."""
     return float(decimal.Decimal(value).ln(decimal.Context(20)))

@@ -3,7 +3,6 @@
 
 from __future__ import annotations
 
-import copy
 import functools
 import math
 from collections.abc import Sequence
@@ -13,10 +12,10 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.analyses import marginal, penalized
+from anabranch._questions.analyses import marginal
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, Weights, regressors, scales
-from anabranch._questions.analyses.families import Family, Fit
+from anabranch._questions.analyses.families import Family, Fit, logarithm
 from anabranch._questions.analyses.fitted_rows import FittedRows, products
 from anabranch._questions.analyses.newton import (
     Evaluation,
@@ -34,6 +33,7 @@ from anabranch._questions.disclosure.relations import View
 from anabranch._questions.totals.program import WIDE_BITS, FitError, Program, add_reals
 
 MAX_OFFSET = 60  # whose exponential is within the limit for values
+NEAR = 1e-2  # a squared distance from the maximum, in standard errors
 PERFECT_FIT = 1e-12  # a dispersion below which only rounding errors are left
 # With fewer clusters, a test at the 5% level rejects about 10% or more of the true hypotheses.
 FEWEST_CLUSTERS, FEWEST_FOR_T = 20, 6
@@ -97,7 +97,8 @@ class Glm:
             self.weights = rows[weights]
         self._clusters = rows[analysis["cluster"]] if analysis["cluster"] else None
         self.design = self.design_class(analysis, rows, limits)
-        self._outcome_scale = 0.0, 1.0  # the center and unit in which a Gaussian outcome is fitted
+        self._outcome_scale = 0.0, 1.0  # the center and unit of the linear predictor
+        self._y_unit = 1.0  # of a continuous outcome with another link
         self._has_dispersion = self.family in ("gaussian", "gamma")
         self.distribution = Family.of(analysis)
         self.has_expected_information = (analysis["errors"] == "classical"
@@ -119,21 +120,6 @@ class Glm:
     def fit(self) -> Program[Document]:
         return (yield from self.solve((yield from self.prepare())))
 
-    def fit_penalized(self, penalty: Document) -> Program[Document]:
-        def terms_of(flags: Array | None) -> penalized.Terms:
-            (model := copy.copy(self)).weights = None if flags is None else 1.0 * flags
-            return lambda beta: [(own := model.sums(beta)).deviance / 2, own.score, upper(own.information)]
-
-        responses = {self._analysis["outcome"]: self.y}
-        view, start = self.view, (yield from self.prepare())
-        folds = yield from penalized.require_folds(self._analysis.folds, self._rows,
-                                                   functools.partial(self.design.require_part, responses,
-                                                                     [view]))
-        beta, found = yield from penalized.fit(penalty, self.design, terms_of, folds, start,
-                                               self.outcome_unit)
-        return found | {"names": ["Intercept", *self.design.names], "params": self.params(beta).tolist(),
-                        "nobs": self.design.rows, "mean": self.mean}
-
     def prepare(self) -> Program[Array]:
         """Takes all sums before Newton's method, and returns its start."""
         yield from self.count()
@@ -144,11 +130,20 @@ class Glm:
 
     def solve(self, start: Array) -> Program[Document]:
         names, unscale = ["Intercept", *self.design.names], self.unscaling()
+        if not self.distribution.is_concave:
+            start = yield from self._approached(start, names)
         beta, bread, last = yield from newton(lambda at: self.add_up(self.sums(at), at), start, names)
         self.fitted = self.at(beta, bread)
         return {"names": names, "params": self.params(beta).tolist(),
                 **self.measures(bread, last, unscale, len(names)),
                 **(yield from self._from_influence(self.fitted, unscale, len(names)))}
+
+    def _approached(self, start: Array, names: Sequence[str]) -> Program[Array]:
+        """Fisher's scoring, until the observed information can take over."""
+        def evaluate(beta: Array) -> Program[Evaluation]:
+            return self.add_up(self.sums(beta, is_expected=True), beta)
+
+        return (yield from newton(evaluate, start, names, tolerance=NEAR))[0]
 
     @property
     def outcome_unit(self) -> float:
@@ -209,7 +204,8 @@ class Glm:
         return clusters / (clusters - 1) * (rows - 1) / (rows - coefficients) if clusters else 1.0
 
     def measures(self, bread: Array, last: Evaluation, unscale: Array, coefficients: int) -> Document:
-        design, unit, weight = self.design, self._outcome_scale[1], self._mean_weight
+        design, weight = self.design, self._mean_weight
+        unit = self.outcome_unit * self._y_unit if self.family == "gaussian" else 1.0
         (pearson, constants), *matrices = last.more
         residual_df = design.rows - coefficients
         dispersion = float(pearson) / residual_df if self._has_dispersion else 1.0
@@ -238,7 +234,7 @@ class Glm:
     def standardize(self, weights: Weights, groups: Sequence[Array] | None = None) -> Program[None]:
         """weights, groups: as in `Design.require_low_leverage`"""
         name = self._analysis["outcome"]
-        if self.family == "gaussian":
+        if self.distribution.is_linear:
             (center, unit), = yield from self.design.standardize({name: self.y - self.offset}, weights,
                                                                  groups)
             self.y, self.offset = (self.y - self.offset - center) / unit, np.zeros(len(self.y))
@@ -246,8 +242,14 @@ class Glm:
             return
         (self.mean, _), (self._exposure, _) = yield from self.design.standardize(
             {name: self.y, "the offset": np.exp(self.offset)}, weights, groups)
+        if self.family == "gaussian" and not self.mean > 0:
+            raise FitError(f"the log link needs a positive mean of {name}: use the default link")
         if not 0 < self.mean < (1 if self.family == "binomial" else math.inf):
             raise FitError(f"{name} is {self.mean:g} in all complete rows, so there is nothing to fit")
+        if self._has_dispersion and not self.distribution.is_usual:  # so that the sums suit any unit
+            self._y_unit, self.y = self.mean, self.y / self.mean
+            self._outcome_scale = {"log": (logarithm(self.mean), 1.0), "identity": (0.0, self.mean),
+                                   "inverse": (0.0, 1 / self.mean)}[self.distribution.link]
 
     def scale_weights(self) -> Program[None]:
         if self.weights is not None:
@@ -258,9 +260,9 @@ class Glm:
     def _start(self) -> Program[Array]:
         """Returns the coefficients of the model without terms, or for counts a better guess."""
         start = np.zeros(len(self.design.names) + 1)
-        if self.family == "gaussian":
+        if self.distribution.is_linear:
             return start
-        start[0] = self.distribution.start(self.mean, self._exposure)
+        start[0] = self.distribution.start(self.mean / self._y_unit, self._exposure)
         is_loglinear = self.distribution.is_count and self.distribution.link == "log"
         return (yield from self._fit_logarithms(start)) if is_loglinear else start
 
@@ -285,7 +287,7 @@ class Glm:
         """The sum over the outcome that the log-likelihood needs beside the deviance."""
         weights = self._rows[name] if (name := self._analysis.weight_column) else None
         if self.family == "gamma":
-            return float(np.log(self.y).sum())
+            return float(np.log(self._rows[self._analysis["outcome"]]).sum())
         if self.family != "poisson":
             return 0.0 if weights is None or self.family == "binomial" else float(np.log(weights).sum()) / 2
         values, places = np.unique(self.y[self.y > 0], return_inverse=True)
@@ -293,8 +295,8 @@ class Glm:
         return math.fsum(count * (y * math.log(y) - y - math.lgamma(y + 1))
                          for y, count in zip(values, times, strict=True))
 
-    def sums(self, beta: Array, origin: Array | None = None) -> Sums:
-        """origin: is subtracted from each row of the standardized regressors"""
+    def sums(self, beta: Array, origin: Array | None = None, is_expected: bool = False) -> Sums:
+        """origin: is subtracted from each row of the standardized regressors. is_expected: the information"""
         size, errors = len(beta), self._analysis["errors"]
         deviance = pearson = 0.0
         score, information, meat, unfinished = (
@@ -305,6 +307,8 @@ class Glm:
                 x -= 0 if origin is None else origin
                 eta = x @ beta + self.offset[part]
                 fit = self.distribution.fit(self.y[part], eta)
+                if is_expected:
+                    fit = fit._replace(curvature=np.asarray(self.distribution.expected(eta)))
                 fit = Fit(*(each * weights for each in fit))
                 deviance, pearson = deviance + fit.deviance.sum(), pearson + fit.pearson.sum()
                 score += fit.score @ x

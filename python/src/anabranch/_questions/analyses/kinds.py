@@ -19,6 +19,7 @@ from anabranch._questions.analyses import (
     imputation,
     kaplan_meier,
     own_analysis,
+    penalized_glm,
     propensity,
     selection,
     site_intercepts,
@@ -47,7 +48,14 @@ from anabranch._tables.tables import chunk_rows
 DERIVED_BYTES = 40  # for each value, while its chunk is read
 _MEMORY = {GLM: glm.memory, COX: cox.memory, KAPLAN_MEIER: kaplan_meier.memory, BOOSTING: boosting.memory,
            TABLE_ONE: table_one.memory, APP: own_analysis.memory}
-_PROGRAMS = {GLM: site_intercepts.program, COX: cox.program, KAPLAN_MEIER: kaplan_meier.program,
+
+
+def _glm(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
+    fit = penalized_glm.program if "penalty" in analysis.options else site_intercepts.program
+    return fit(analysis, rows, limits)
+
+
+_PROGRAMS = {GLM: _glm, COX: cox.program, KAPLAN_MEIER: kaplan_meier.program,
              BOOSTING: boosting.program, TABLE_ONE: table_one.program}
 
 

@@ -58,17 +58,18 @@ def require_cells(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Non
 
 def means(analysis: Analysis, rows: Rows, fitted: FittedRows, target: Array, scale: tuple[float, float]
           ) -> Program[Means]:
-    """target: each row's weight in the population. scale: the center and unit of a Gaussian outcome"""
+    """target: each row's weight in the population. scale: the center and unit of the linear predictor"""
     name, family = analysis.marginal or "", Family.of(analysis)
     predicted, slopes, gradient = [], [], []
     for index in range(len(levels_of(analysis, name))):
         changed = dataclasses.replace(rows, columns=rows.columns | {name: np.full(len(rows), float(index))})
         eta = np.nan_to_num(fitted.linear(changed), posinf=SATURATED, neginf=-SATURATED)
-        if family.name == "gaussian":
+        if family.is_linear:
             mean = scale[0] + scale[1] * eta + (rows[analysis["offset"]] if analysis["offset"] else 0)
             slope = np.full(len(rows), scale[1])
         else:
-            mean, slope, _ = family.means(eta)
+            mean, slope, _ = family.means(scale[0] + scale[1] * eta)
+            slope = scale[1] * slope
         predicted.append(mean)
         slopes.append(target * slope)
         gradient.append(slopes[-1] @ fitted.regressors(changed))

@@ -70,7 +70,8 @@ def inverse(matrix: Array, least: float | Array = 0) -> Array:
 
 
 def newton(evaluate: Callable[[Array], Program[Evaluation]], start: Array, names: Sequence[str],
-           constant: str = "constant", least: float = 0) -> Program[tuple[Array, Array, Evaluation]]:
+           constant: str = "constant", least: float = 0, tolerance: float = TOLERANCE
+           ) -> Program[tuple[Array, Array, Evaluation]]:
     """Returns the estimate, the inverse of its information, and the last evaluation.
 
     constant: what a term is that has no information
@@ -88,7 +89,7 @@ def newton(evaluate: Callable[[Array], Program[Evaluation]], start: Array, names
             raise FitError(_collinear(singular, names, constant)) from None
         step, before = product(covariance, current.score), decrement
         decrement = math.fsum((step * current.score).tolist()) / current.dispersion
-        if decrement < TOLERANCE:
+        if decrement < tolerance:
             return beta + step, covariance, current
         # Near a maximum the decrement is squared in each step. If there is none, it falls by a factor of e.
         drifting = drifting + 1 if before / 10 < decrement < 1e-2 else 0

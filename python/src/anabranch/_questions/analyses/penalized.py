@@ -14,7 +14,7 @@ from anabranch._base.vectors import Array
 from anabranch._questions.analyses.design import Design
 from anabranch._questions.analyses.newton import MAX_EVALUATIONS, Evaluation, product, symmetric
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.totals.program import FitError, Program, Request, add_reals, counts, together
+from anabranch._questions.totals.program import FitError, Program, add_reals, together
 
 # Of the squared length of the last step, in standard errors. Its error is about the square of that length.
 TOLERANCE, PATH_TOLERANCE = 1e-12, 1e-2
@@ -25,11 +25,16 @@ Terms = Callable[[Array], Sequence[Array | float]]  # the site's loss, score and
 
 
 class _Path:
-    """The fits to some rows, each of which starts at the one before. is_penalized: by coefficient"""
+    """The fits to some rows, each of which starts at the one before.
 
-    def __init__(self, terms: Terms, rows: int, start: Array, is_penalized: Array, l1_ratio: float) -> None:
+    spreads: the deviation of each regressor, or 0 if it has no penalty. scale: that of a Gaussian outcome
+    """
+
+    def __init__(self, terms: Terms, rows: float, start: Array, spreads: Array, l1_ratio: float, scale: float
+                 ) -> None:
         self.terms, self.beta, self.last = terms, start, Evaluation(math.nan, start, start)
-        self._rows, self._is_penalized, self._l1_ratio = rows, is_penalized, l1_ratio
+        self._lasso = rows * l1_ratio * spreads
+        self._ridge = rows * (1 - l1_ratio) * spreads * spreads / scale
 
     def evaluate(self, beta: Array) -> Program[Evaluation]:
         loss, score, half = yield from add_reals("likelihood, score and information", self.terms(beta), beta)
@@ -37,8 +42,7 @@ class _Path:
 
     def solve(self, strength: float, tolerance: float) -> Program[Array]:
         """Returns the solution, which is one step beyond the last evaluation."""
-        lasso, ridge = (self._rows * strength * each * self._is_penalized
-                        for each in (self._l1_ratio, 1 - self._l1_ratio))
+        lasso, ridge = strength * self._lasso, strength * self._ridge
 
         def objective(beta: Array, found: Evaluation) -> float:
             return found.loss + math.fsum((lasso * np.abs(beta) + ridge * beta * beta / 2).tolist())
@@ -102,32 +106,50 @@ def require_folds(count: int, rows: Rows, check: Callable[[Array], Program[None]
 
 
 def fit(penalty: Document, design: Design, terms_of: Callable[[Array | None], Terms], folds: Sequence[Array],
-        start: Array, unit: float = 1) -> Program[tuple[Array, Document]]:
+        start: Array, unit: float = 1, weights: Array | None = None, outcome: Array | None = None
+        ) -> Program[tuple[Array, Document]]:
     """Returns the standardized coefficients, with the "lambda" and any "path" of the cross-validation.
 
     terms_of: takes a flag for each row, or None for all. unit: of a Gaussian outcome
+    weights: with the pooled mean 1. outcome: a Gaussian one, in that unit
     """
-    is_penalized = np.arange(len(start)) >= len(start) - len(design.names)
+    spreads, scale = np.ones(len(design.names)), 1.0
+    if weights is not None:
+        spreads, scale = yield from _weighted_spreads(design, weights, outcome)
 
-    def path_of(flags: Array | None, rows: int) -> _Path:
-        return _Path(terms_of(flags), rows, start, is_penalized, penalty["l1_ratio"])
+    def path_of(flags: Array | None, rows: float) -> _Path:
+        return _Path(terms_of(flags), rows, start, np.pad(spreads, (len(start) - len(spreads), 0)),
+                     penalty["l1_ratio"], scale)
 
     whole = path_of(None, design.rows)
     found: Document = {"lambda": penalty.get("lambda")}
     if folds:
         yield from whole.solve(1e9, TOLERANCE)
-        largest = np.abs(whole.last.score * is_penalized).max() / max(penalty["l1_ratio"], LEAST_L1)
-        sizes, = yield Request("the rows of each fold", [counts([each.sum() for each in folds])])
+        largest = np.abs(whole.last.score[-len(spreads):] / spreads).max() / max(penalty["l1_ratio"], LEAST_L1)
+        sizes, = yield from add_reals("the rows of each fold", [[
+            (each if weights is None else weights[each]).sum() for each in folds]])
         paths = [path_of(~each, design.rows - size) for each, size in zip(folds, sizes.tolist(), strict=True)]
         found["path"] = yield from _validated(whole, paths, sizes, float(largest) / design.rows * unit, unit)
         found["lambda"] = min(found["path"], key=lambda row: row["deviance"])["lambda"]
     return (yield from whole.solve(found["lambda"] / unit, TOLERANCE)), found
 
 
+def _weighted_spreads(design: Design, weights: Array, outcome: Array | None) -> Program[tuple[Array, float]]:
+    """Like glmnet, the penalty uses the weighted deviations of the regressors and of a Gaussian outcome."""
+    own = np.zeros((2, len(design.names) + 1))
+    for part in design.chunks():
+        x = design.matrix(part)
+        x[:, 0] = 0 if outcome is None else outcome[part]
+        own += weights[part] @ x, weights[part] @ np.square(x)
+    (means, squares), = yield from add_reals("weighted sums and sums of squares", [own / design.rows])
+    spreads = np.sqrt(np.maximum(squares - means * means, 0))
+    return np.where(spreads[1:] > 0, spreads[1:], 1), float(spreads[0]) or 1.0
+
+
 def _validated(whole: _Path, paths: Sequence[_Path], sizes: Array, strength: float, unit: float
                ) -> Program[list[Document]]:
     """A fold's loss is that of all rows less that of the others, which also suits a partial likelihood."""
-    found, rows = list[Document](), int(sizes.sum())
+    found, rows = list[Document](), math.fsum(sizes.tolist())
     while len(found) < PATH_LENGTH:
         strength = float(f"{strength * (PATH_RATIO if found else 1.01):.3g}")
         fits = yield from together(each.solve(strength / unit, PATH_TOLERANCE) for each in paths)

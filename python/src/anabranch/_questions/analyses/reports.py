@@ -304,6 +304,8 @@ def _ratio(analysis: Analysis) -> str | None:
     """What the exponential of a coefficient is."""
     if analysis.kind == COX:
         return "hazard ratio"
+    if analysis["family"] == "gaussian" and "link" in analysis.options:
+        return RATIOS["gamma"]
     return LINK_RATIOS.get(analysis["link"]) if "link" in analysis.options else RATIOS.get(analysis["family"])
 
 
@@ -317,6 +319,8 @@ def _penalized(analysis: Analysis, fit: Document) -> Document:
     return {"title": f"{method} {analysis.options.get('family', 'Cox')} regression of {analysis.modeled}",
             "table": table, **({"cross_validation": fit["path"]} if analysis.folds else {}),
             "facts": [*_rows(fit), ["l1_ratio", l1_ratio], [chosen, fit["lambda"]],
+                      *([key, analysis[key]] for key in ("link", "weights") if key in analysis.options),
+                      *[["adjusted for the site", "yes, without a penalty"]] * ("intercepts" in fit),
                       ["standard errors", "none, because the penalty biases the coefficients"]]}
 
 

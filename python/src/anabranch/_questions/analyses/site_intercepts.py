@@ -27,10 +27,11 @@ from anabranch._questions.totals.program import FitError, Program, Request, coun
 
 MOST_STEPS = 200
 # Why a model with "@site" has no intercepts.
-NO_CONSENT, SMALL_GROUP, ONE_OUTCOME = "no-consent", "small-group", "one-outcome"
+NO_CONSENT, SMALL_GROUP, ONE_OUTCOME, PENALIZED = "no-consent", "small-group", "one-outcome", "penalized"
 _CAUSES = {
     NO_CONSENT: "they would show each site's totals, which all sites must permit (privacy.allow_site_totals)",
     SMALL_GROUP: "a site's own totals would show a few of its rows, as those of a rare category do",
+    PENALIZED: "each site keeps its own in a model with a penalty",
     ONE_OUTCOME: "a site has the same outcome in all its rows, so its intercept is infinite"}
 
 
@@ -41,8 +42,6 @@ def without_intercepts(fit: Document) -> str:
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
     if "random" in analysis.options:
         return _random(Glm(analysis, rows, limits), limits, rows.seed("random intercept"))
-    if "penalty" in analysis.options:
-        return Glm(analysis, rows, limits).fit_penalized(analysis["penalty"])
     if analysis.only_adjusts:
         return _adjusted(analysis, rows, limits)
     if (analysis.has_site or analysis.balances_sites or len(limits.seat.sites) < 2
@@ -87,7 +86,7 @@ def _adjusted(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Documen
     if limits.terms.sites == 1:
         whole = Glm(analysis, rows, limits.by_site())
         has_one_outcome, objects = yield from limits.terms.test.any_site(
-            np.array([len(rows) > 0 and not own.rows.size, _refuses(whole.require_own)]))
+            np.array([len(rows) > 0 and not own.rows.size, refuses(whole.require_own)]))
         if not (has_one_outcome or objects):
             return (yield from _plain(whole))
         cause = ONE_OUTCOME if has_one_outcome else SMALL_GROUP
@@ -114,7 +113,7 @@ def _with_comparison(model: Glm, limits: Limits) -> Program[Document]:
     return pooled | {"adjusted": second}
 
 
-def _refuses(check: Callable[[], None]) -> bool:
+def refuses(check: Callable[[], None]) -> bool:
     try:
         check()
     except RefusalError:
@@ -127,20 +126,24 @@ class OwnIntercept:
 
     def __init__(self, model: Glm, limits: Limits) -> None:
         self._model, self._limits, self.sites = model, limits, 0
-        y, family = model.y, model.family
-        is_finite = family in ("gaussian", "gamma") or y.any() and (family != "binomial" or not y.all())
-        self.rows = np.arange(len(y) * bool(is_finite))
-        self._view = model.view._replace(rows=self.rows, within_sites=True)
+        y, family = model.y[model.weights_of(slice(None)) > 0], model.family  # a fold has zero weights
+        is_finite = len(y) and (family in ("gaussian", "gamma")
+                                or y.any() and (family != "binomial" or not y.all()))
+        self.rows = np.arange(len(model.y) * bool(is_finite))
+        self.view = model.view._replace(rows=self.rows, within_sites=True)
 
-    def fit(self) -> Program[Document]:
+    def prepare(self) -> Program[None]:
         model = self._model
         first: list[Program[Any]] = [model.count(), self.tests()]
         _, refusal = yield from together(first)
         yield from self.count(refusal)
         yield from model.standardize(self.weights(), [self.rows])
         yield from model.scale_weights()
-        if model.family == NEGATIVE_BINOMIAL:
-            return (yield from negative_binomial.fit(model, self.solve, lambda: self.fitted))
+
+    def fit(self) -> Program[Document]:
+        yield from self.prepare()
+        if self._model.family == NEGATIVE_BINOMIAL:
+            return (yield from negative_binomial.fit(self._model, self.solve, lambda: self.fitted))
         return (yield from self.solve())
 
     def tests(self) -> Program[RefusalError | None]:
@@ -153,7 +156,7 @@ class OwnIntercept:
             return None
 
         found = yield from together(map(refusal_of, [self._limits.require_hidden_means(len(self.rows)),
-                                                     self._model.design.require_varied_within(self._view)]))
+                                                     self._model.design.require_varied_within(self.view)]))
         return next(filter(None, found), None)
 
     def count(self, refusal: RefusalError | None) -> Program[None]:
@@ -167,7 +170,7 @@ class OwnIntercept:
         if refusal:
             raise refusal
         design = self._model.design
-        yield from together([sites(), design.require_no_small_group(self._view)])
+        yield from together([sites(), design.require_no_small_group(self.view)])
 
     def weights(self) -> Callable[[Array], Array]:
         """Those of the rows in the first information, so that the check of leverage shows nothing more."""
@@ -198,9 +201,12 @@ class OwnIntercept:
         return self._model.mean if self._model.distribution.is_count else 1.0
 
     def _evaluate(self, beta: Array) -> Program[Evaluation]:
+        return self._model.add_up(self.sums(beta), beta)
+
+    def sums(self, beta: Array) -> Sums:
         model, size = self._model, len(beta)
         if not self.rows.size:  # the model fits such a site's rows exactly
-            return model.add_up(Sums(0, 0, np.zeros(size), *np.zeros((2, size, size))), beta)
+            return Sums(0, 0, np.zeros(size), *np.zeros((2, size, size)))
         # Subtracting a row makes a column that is constant at this site exactly 0.
         origin = np.append(0, model.design.matrix(slice(1))[0, 1:])
         with np.errstate(all="ignore"):
@@ -209,9 +215,9 @@ class OwnIntercept:
             own = model.sums(np.append(intercept, beta), origin)
             centering = _centering(own.information)
             of_meat = _centering(own.meat) if model.has_expected_information else centering
-            return model.add_up(own._replace(
+            return own._replace(
                 score=centering @ own.score, information=centering @ own.information @ centering.T,
-                meat=of_meat @ own.meat @ of_meat.T), beta)
+                meat=of_meat @ own.meat @ of_meat.T)
 
     def _best(self, eta: Array) -> float:
         """The intercept with the highest likelihood. eta: the rest of each row's linear predictor"""

@@ -16,6 +16,7 @@ from anabranch._questions.analyses.rows import Rows
 from anabranch._questions.analyses.selection import require_no_outliers, selected
 from anabranch._questions.disclosure.cohort import having
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.evaluations import left_out
 from anabranch._questions.evaluations.outcomes import Outcomes
 from anabranch._questions.evaluations.program import scores, withheld_sites
 from anabranch._questions.site import QuestionSite
@@ -25,22 +26,23 @@ from anabranch._training.loop.score import Score
 
 
 def site_of(model: FittedModel, rows: Rows, floor: PrivacyFloor, limits: Limits,
-            on_sites: Callable[[Sequence[str]], None] = lambda sites: None) -> QuestionSite:
+            on_sites: Callable[[Sequence[str]], None] = lambda sites: None, leaves_out: bool = False
+            ) -> QuestionSite:
     """Checks the table, so that a wrong one fails before other sites wait for this one."""
     own = scored(model, rows)
     if not (own.labelled or len(own.scores)):  # R² rests on sums of the outcome, and not on counts or ranks
         require_no_outliers(model.analysis, rows, limits)
-    return QuestionSite(functools.partial(program, model, rows, floor=floor), limits, rows.digest(),
-                        on_sites=on_sites)
+    return QuestionSite(functools.partial(program, model, rows, floor=floor, leaves_out=leaves_out), limits,
+                        rows.digest(), on_sites=on_sites)
 
 
-def program(model: FittedModel, rows: Rows, limits: Limits, floor: PrivacyFloor | None = None
-            ) -> Program[Document]:
-    """limits: as agreed"""
+def program(model: FittedModel, rows: Rows, limits: Limits, floor: PrivacyFloor | None = None,
+            leaves_out: bool = False) -> Program[Document]:
+    """limits: as agreed. leaves_out: whether each site scores the model of the other sites instead"""
     analysis, floor = model.analysis, floor or PrivacyFloor()
     own = scored(model, rows).within(floor, print)
     withheld = yield from withheld_sites(own, limits)
-    if analysis.preparation.criteria:  # a subset is scored only after its comparison with earlier ones
+    if analysis.preparation.criteria or leaves_out:  # these scores must wait for the checks below
         own = Outcomes(is_withheld=own.is_withheld)
     if withheld and len(limits.seat.sites) - len(withheld) < limits.terms.sites:
         limits.seat.on_sites(limits.seat.sites)
@@ -48,6 +50,8 @@ def program(model: FittedModel, rows: Rows, limits: Limits, floor: PrivacyFloor 
     _, used, counting = yield from selected(analysis, Rows.empty(analysis) if own.is_withheld else rows,
                                             limits, is_fitted=True)
     facts = yield from counting
+    if leaves_out:
+        model = yield from left_out.model_of_others(analysis, used, limits)
     if not own.is_withheld:
         own = scored(model, used).within(dataclasses.replace(floor, min_rows=1), lambda warning: None)
     found = yield from scores(own, withheld, limits)

@@ -11,10 +11,12 @@ from typing import Any, ClassVar
 from anabranch._base.documents import Document
 from anabranch._questions.analyses.definition import APP, EVALUATION, VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
+from anabranch._questions.evaluations import left_out
 from anabranch._questions.studies.stored import ANALYSIS, STATISTICS, STUDY
 from anabranch._questions.totals.prepared_query import preparation_of, read_query
 from anabranch._questions.totals.query import LAYOUT, Query
 from anabranch._tables.keys import beginning_of
+from anabranch._tables.preparation import SITE
 from anabranch.errors import AnabranchError
 
 MAX_ENTRIES = 100
@@ -24,14 +26,26 @@ _NO_FIT = {"params": [], "base_score": 0, "trees": []}
 
 @dataclasses.dataclass(frozen=True)
 class Evaluation:
-    """model: the name of the entry that fits it. analysis: that entry's"""
+    """model: the name of the entry that fits it. analysis: that entry's
+
+    leaves_out: whether each site scores the model of the other sites
+    """
 
     model: str
     dataset: str
     analysis: Analysis
+    leaves_out: bool = False
 
     def __post_init__(self) -> None:
         FittedModel.of(self.analysis, _NO_FIT)  # refuses a kind that predicts nothing
+        if self.leaves_out:
+            left_out.require_possible(self.analysis)
+            if self.dataset != self.analysis.dataset:  # the sites have permitted a fit only on that one
+                raise AnabranchError("dataset must be that of the model if a site is left out: remove it")
+
+    @property
+    def label(self) -> str:
+        return self.model + ", leaving out each site" * self.leaves_out
 
 
 @dataclasses.dataclass(frozen=True)
@@ -57,7 +71,7 @@ class Entry:
 
     def fields(self) -> Document:
         if isinstance(own := self.question, Evaluation):
-            return {"model": own.model, "dataset": own.dataset}
+            return {"model": own.model, "dataset": own.dataset} | ({"leave_out": SITE} if own.leaves_out else {})
         return dataclasses.asdict(own) if isinstance(own, Query) else own.run_input()
 
     def alone(self) -> Document:
@@ -95,7 +109,8 @@ class Study:
 
             def question(name: str, task: str, given: Any) -> Analysis | Query | Evaluation:
                 if task == EVALUATION:
-                    return Evaluation(given["model"], str(given["dataset"]), models[given["model"]])
+                    return Evaluation(given["model"], str(given["dataset"]), models[given["model"]],
+                                      "leave_out" in given)
                 return read_query(given) if task == STATISTICS else models[name]
 
             return Study({each["name"]: Entry(question(each["name"], each["task"], each["input"]))

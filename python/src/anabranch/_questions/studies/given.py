@@ -25,7 +25,7 @@ from anabranch._questions.totals.prepared_query import query_of
 from anabranch._questions.totals.query import Query
 from anabranch._tables.column_spec import MAX_BINS, category_names
 from anabranch._tables.keys import Keys, as_float, as_name, as_names, beginning_of, one_of
-from anabranch._tables.preparation import Preparation
+from anabranch._tables.preparation import SITE, Preparation
 from anabranch.errors import AnabranchError, AnabranchWarning
 
 COHORT, ANALYSES, LIKE = "cohort", "analyses", "like"
@@ -200,11 +200,12 @@ def _mentioned(options: Document) -> Iterator[str]:
 def _evaluation(fields: Document, entries: Mapping[str, Entry]) -> Evaluation:
     keys = Keys(fields, "the evaluation")
     keys.take("kind", str)
-    model, dataset = keys.take("model", as_name), keys.take("dataset", as_name, "test")
+    model, dataset = keys.take("model", as_name), keys.take("dataset", as_name, None)
+    leaves_out = bool(keys.take("leave_out", one_of((SITE,)), None))
     keys.require_all_used(EVALUATION)
     if not (model in entries and isinstance(analysis := entries[model].question, Analysis)):
         raise AnabranchError(f"model is {model[:80]!r}, but must be the name of a model in this study")
-    return Evaluation(model, dataset, analysis)
+    return Evaluation(model, dataset or (analysis.dataset if leaves_out else "test"), analysis, leaves_out)
 
 
 def _statistics(fields: Document, preparation: Preparation) -> Query:

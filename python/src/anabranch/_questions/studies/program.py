@@ -26,7 +26,7 @@ from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.disclosure.row_sets import Conditions
 from anabranch._questions.disclosure.seat import Seat
-from anabranch._questions.evaluations import fitted_models
+from anabranch._questions.evaluations import fitted_models, left_out
 from anabranch._questions.site import Ask, QuestionSite
 from anabranch._questions.statistics import Statistics
 from anabranch._questions.studies.definition import Evaluation, Study
@@ -207,7 +207,14 @@ class _Entries:
             raise FitError(str(problem)) from None
         if not (self._own and table):
             return (yield from fitted_models.program(
-                model, dataclasses.replace(Rows.empty(model.analysis), memory=memory), limits))
-        rows = dataclasses.replace(model.rows(table, self._room, self._seat.name or ""), memory=memory)
+                model, dataclasses.replace(Rows.empty(model.analysis), memory=memory), limits,
+                leaves_out=asked.leaves_out))
+        if asked.leaves_out:
+            rows = kinds.rows_of(table, model.analysis, self._room, memory)
+            self._reserve(kinds.memory_of(model.analysis), len(rows))
+            self._reserve(left_out.memory(model.analysis), 0)
+        else:
+            rows = dataclasses.replace(model.rows(table, self._room, self._seat.name or ""), memory=memory)
         self._reserve(Memory(2 * 8 * len(rows.columns)), len(rows))
-        return (yield from fitted_models.site_of(model, rows, self._own.floor, self._limits).ask(limits))
+        own = fitted_models.site_of(model, rows, self._own.floor, self._limits, leaves_out=asked.leaves_out)
+        return (yield from own.ask(limits))
