@@ -5,6 +5,7 @@ import os
 import pathlib
 import re
 import subprocess
+import sys
 import time
 
 import numpy as np
@@ -12,6 +13,7 @@ import statsmodels.formula.api as smf
 from analysis_sites import pd, tables
 from consortium import Consortium
 from table_study import enroll
+from test_manual_treatments import written_risks
 
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 SITES = {name: rows.assign(treated=rows.index % 2)[["died", "treated", "age", "sex"]]
@@ -45,3 +47,17 @@ def test_the_page_gives_the_pooled_fit(tmp_path):
     np.testing.assert_allclose(found["std.error"], pooled.bse[found.index], 1e-6)
     assert pd.read_csv(home / "runs.csv")["submitter"].tolist() == ["alice"]
     assert (home / "sites.txt").read_text().split() == list(SITES)
+
+
+def test_the_page_on_treatments_gives_the_pooled_effect(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    risks = written_risks()
+    page, = re.findall(r"```r\n(.*?)```", (ROOT / "docs/comparing-treatments.md").read_text("utf-8"), re.S)
+    (tmp_path / "page.R").write_text(page + 'write.csv(results$effect$marginal_effects, "effects.csv")\n')
+    subprocess.run(["R", "CMD", "INSTALL", "-l", tmp_path, ROOT / "r"], check=True)
+
+    subprocess.run(["Rscript", "page.R"], check=True,
+                   env=os.environ | {"R_LIBS": str(tmp_path), "ANABRANCH_PYTHON": sys.executable})
+
+    np.testing.assert_allclose(pd.read_csv("effects.csv")["estimate"][:2], risks, 1e-6)
+    assert (tmp_path / "Rplots.pdf").exists()

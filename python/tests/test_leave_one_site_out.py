@@ -14,7 +14,6 @@ from anabranch._questions.studies.given import read_question
 from anabranch._site.question_text import words_by_name
 
 metrics = pytest.importorskip("sklearn.metrics")
-pytestmark = pytest.mark.slow
 TERMS = ["treated", "age", "lab"]
 MODEL = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": TERMS}
 
@@ -28,11 +27,14 @@ def left_out(rows, outcome="died", family="Binomial"):
     """Each row's linear predictor in the fit of the other sites."""
     x, found = matrix(rows, TERMS), np.zeros(len(rows))
     for own in (rows["site"] == name for name in rows["site"].unique()):
-        found[own] = x[own] @ sm.GLM(rows[outcome][~own], x[~own], getattr(sm.families, family)()).fit().params
+        fit = sm.GLM(rows[outcome][~own], x[~own], getattr(sm.families, family)()).fit()
+        found[own] = x[own] @ fit.params
     return found
 
 
-@pytest.mark.parametrize(("consents", "tolerance"), [(False, 0.1), (True, 1e-5)])
+@pytest.mark.slow
+@pytest.mark.parametrize(("consents", "tolerance"),
+                         [(False, 0.1), pytest.param(True, 1e-5, marks=pytest.mark.full)])
 def test_the_scores_are_those_of_the_fits_without_each_site(consents, tolerance):
     rows = pooled(sites := tables(1, {"county": 90, "district": 150, "regional": 260, "city": 700}, 0.6))
     logits = left_out(rows)

@@ -12,6 +12,7 @@ A result is a list with the attributes of the Python result, such as \code{table
 
 All results have \code{print}, \code{summary}, \code{nobs}, \code{as.data.frame}, \code{tidy} and \code{glance}.
 Regressions also have \code{coef}, \code{vcov}, \code{logLik} and \code{confint}, whose intervals are Wald's.
+A penalized one has only \code{coef}.
 }
 \usage{
 \method{predict}{anabranch_result}(object, newdata, type = c("link", "response"), ...)
@@ -22,8 +23,8 @@ Regressions also have \code{coef}, \code{vcov}, \code{logLik} and \code{confint}
 \item{object, x}{A result. Only GLMs and boosted trees predict.}
 \item{newdata}{A data frame, or the path of a table.}
 \item{type}{For a GLM, whether to return the linear predictor or the mean. Trees always return the mean.}
-\item{which}{\code{"forest"}, \code{"curves"}, \code{"balance"} or \code{"overlap"}. The default is the first of these
-  that the result has.}
+\item{which}{\code{"forest"}, \code{"curves"}, \code{"cross_validation"}, \code{"balance"} or \code{"overlap"}.
+  The default is the first of these that the result has.}
 \item{conf.int, conf.level}{Whether to add intervals, and their level.}
 \item{exponentiate}{Whether to return ratios instead of coefficients.}
 \item{...}{For \code{plot}, graphical parameters.}

@@ -125,7 +125,8 @@ def fit(penalty: Document, design: Design, terms_of: Callable[[Array | None], Te
     found: Document = {"lambda": penalty.get("lambda")}
     if folds:
         yield from whole.solve(1e9, TOLERANCE)
-        largest = np.abs(whole.last.score[-len(spreads):] / spreads).max() / max(penalty["l1_ratio"], LEAST_L1)
+        pulls = np.abs(whole.last.score[-len(spreads):] / spreads)
+        largest = pulls.max() / max(penalty["l1_ratio"], LEAST_L1)
         sizes, = yield from add_reals("the rows of each fold", [[
             (each if weights is None else weights[each]).sum() for each in folds]])
         paths = [path_of(~each, design.rows - size) for each, size in zip(folds, sizes.tolist(), strict=True)]

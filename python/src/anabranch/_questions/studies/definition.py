@@ -71,7 +71,8 @@ class Entry:
 
     def fields(self) -> Document:
         if isinstance(own := self.question, Evaluation):
-            return {"model": own.model, "dataset": own.dataset} | ({"leave_out": SITE} if own.leaves_out else {})
+            fields = {"model": own.model, "dataset": own.dataset}
+            return fields | {"leave_out": SITE} if own.leaves_out else fields
         return dataclasses.asdict(own) if isinstance(own, Query) else own.run_input()
 
     def alone(self) -> Document:
