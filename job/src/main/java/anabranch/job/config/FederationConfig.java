@@ -100,11 +100,21 @@ public record FederationConfig(
   /** The same with another text to derive plan ids from. */
   @Internal
   public FederationConfig withSettings(String other) {
+    return with(other, kafka);
+  }
+
+  /** The same configuration with another listener of its broker. Plan ids do not change. */
+  @Internal
+  public FederationConfig through(String address, Map<String, String> login) {
+    return with(settings, kafka.through(address, login));
+  }
+
+  private FederationConfig with(String otherSettings, KafkaConfig otherKafka) {
     return new FederationConfig(
-        other,
+        otherSettings,
         federation,
         seed,
-        kafka,
+        otherKafka,
         modelRing,
         bounds,
         cohort,

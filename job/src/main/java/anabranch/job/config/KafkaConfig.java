@@ -4,6 +4,7 @@ package anabranch.job.config;
 import anabranch.job.login.OAuthClientHandler;
 import anabranch.protocol.Internal;
 import anabranch.protocol.Topic.Party;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -46,6 +47,13 @@ public record KafkaConfig(
     return Optional.of("User:" + name)
         .filter(own -> !principals.containsValue(own))
         .filter(own -> clients.contains(own) || clients.contains("User:*"));
+  }
+
+  /** The same cluster through another of its listeners. */
+  KafkaConfig through(String address, Map<String, String> login) {
+    Map<String, String> all = new HashMap<>(properties);
+    all.putAll(login);
+    return new KafkaConfig(address, all, users, replicationFactor, partitions, topics, principals);
   }
 
   /** Omits the properties, which may hold secrets. */

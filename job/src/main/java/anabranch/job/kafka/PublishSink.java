@@ -65,6 +65,8 @@ public final class PublishSink {
             .setProperty("max.request.size", Integer.toString(REQUEST_BYTES))
             .setProperty("linger.ms", Long.toString(LINGER.toMillis()))
             .setProperty("buffer.memory", Long.toString(BUFFER_BYTES))
+            // Left to the operating system. With Kafka's 128 KiB, a segment takes several writes.
+            .setProperty("send.buffer.bytes", "-1")
             .setKafkaProducerConfig(clientProperties)
             .setDeliveryGuarantee(DeliveryGuarantee.EXACTLY_ONCE)
             .setTransactionNamingStrategy(TransactionNamingStrategy.POOLING)

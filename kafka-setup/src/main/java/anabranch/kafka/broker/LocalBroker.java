@@ -7,6 +7,7 @@ import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Optional;
 import java.util.Properties;
 import java.util.stream.Stream;
 import kafka.server.KafkaConfig;
@@ -40,6 +41,9 @@ public final class LocalBroker implements AutoCloseable {
 
   /** Null without logins for invitations. */
   private SiteRequests sites;
+
+  /** Null without logins. */
+  private JobListener jobs;
 
   private LocalBroker(
       KafkaRaftServer server, int port, DataDirectory directory, DirectoryLock lock) {
@@ -93,11 +97,14 @@ public final class LocalBroker implements AutoCloseable {
       }
       properties.putAll(settings.properties());
       properties.putAll(BrokerProperties.overrides(System.getProperties()));
+      boolean hasLogins = properties.containsKey(SiteRequests.LOGIN_SETTING);
+      JobListener jobs = hasLogins ? JobListener.addTo(properties) : null;
       server =
           new KafkaRaftServer(KafkaConfig.fromProps(properties, /* doLog= */ false), Time.SYSTEM);
       server.startup();
       LocalBroker broker = new LocalBroker(server, port, directory, lock);
-      if (properties.containsKey(SiteRequests.LOGIN_SETTING)) {
+      broker.jobs = jobs;
+      if (hasLogins) {
         broker.sites = SiteRequests.install(server, directory.path());
       }
       return broker;
@@ -124,6 +131,11 @@ public final class LocalBroker implements AutoCloseable {
   /** What clients connect to, {@code localhost:port}. */
   public String bootstrapServers() {
     return "localhost:" + port;
+  }
+
+  /** The listener for jobs in this process, if the others require TLS. */
+  public Optional<JobListener> jobListener() {
+    return Optional.ofNullable(jobs);
   }
 
   KafkaRaftServer server() {

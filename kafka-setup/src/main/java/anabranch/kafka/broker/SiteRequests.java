@@ -12,6 +12,7 @@ import java.util.concurrent.ArrayBlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.StreamSupport;
 import kafka.network.RequestChannel;
 import kafka.server.BrokerServer;
 import kafka.server.KafkaRaftServer;
@@ -21,6 +22,7 @@ import org.apache.kafka.common.message.ProduceRequestData.TopicProduceData;
 import org.apache.kafka.common.protocol.ApiKeys;
 import org.apache.kafka.common.record.MemoryRecords;
 import org.apache.kafka.common.record.Record;
+import org.apache.kafka.common.record.Records;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -45,6 +47,9 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
 
   /** Compaction keeps one record of every key, so only a login's own name bounds itself. */
   static final int MAX_FOREIGN_BYTES = 1 << 20;
+
+  /** Kafka's default for a batch, which this broker raises. */
+  private static final int MAX_RECORD_BYTES = (1 << 20) + Records.LOG_OVERHEAD;
 
   /** Of all compressed batches in one request. */
   private static final int MAX_EXPANDED_BYTES = 16 << 20;
@@ -120,10 +125,10 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
     if (!(partition.records() instanceof MemoryRecords sent)) {
       return 0;
     }
-    int limit = Math.max(0, Math.min(room, broker.config().messageMaxBytes()));
+    int limit = Math.max(0, Math.min(room, MAX_RECORD_BYTES));
     MemoryRecords records = CompressedBatches.expand(sent, limit).orElse(null);
     int size = (records == null ? sent : records).sizeInBytes();
-    long foreign = records == null ? -1 : foreignBytes(user, topic, records);
+    long foreign = records == null || isOversized(topic, records) ? -1 : foreignBytes(user, topic, records);
     traffic.compute(
         user,
         (unused, known) -> {
@@ -145,6 +150,20 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
           return before.plus(new LoginTraffic(size, 0, size));
         });
     return records == sent ? 0 : records == null ? limit : size;
+  }
+
+  /** Only several updates together may exceed the size of a record. Malformed ones may not. */
+  private static boolean isOversized(String topic, MemoryRecords records) {
+    if (records.sizeInBytes() <= MAX_RECORD_BYTES) {
+      return false;
+    }
+    try {
+      return !topic.endsWith("." + Topic.UPDATES.suffix())
+          || StreamSupport.stream(records.records().spliterator(), false)
+              .anyMatch(record -> record.sizeInBytes() > MAX_RECORD_BYTES);
+    } catch (KafkaException | IllegalArgumentException e) {
+      return true;
+    }
   }
 
   /** Returns -1 for malformed records. A user is FEDERATION.NAME.RANDOM. */

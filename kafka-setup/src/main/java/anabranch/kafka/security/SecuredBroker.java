@@ -10,9 +10,10 @@ import java.util.Map;
 import java.util.stream.Stream;
 
 /**
- * The security settings of an embedded broker. Every listener requires TLS and a login, because
+ * The security settings of an embedded broker. These listeners require TLS and a login, because
  * other users of the machine and SSH tunnels reach loopback too. The public listener accepts only
  * the {@link Logins} of invitations, the controller's only the operator, and the local one both.
+ * The broker adds a {@link anabranch.kafka.broker.JobListener} when it starts.
  *
  * @param operatorPassword letters and digits
  * @param hosts that the certificate names besides localhost
@@ -35,6 +36,16 @@ public record SecuredBroker(
 
   /** The broker buffers each request, and shares its heap with the job. Kafka allows 100 MiB. */
   private static final int MAX_REQUEST_BYTES = 32 << 20;
+
+  /**
+   * A site on a fast link sends 4 MiB of records in a batch, which costs one request and one sync.
+   * The broker keeps Kafka's usual limit for each record, and for a site's other topics.
+   */
+  private static final int MAX_BATCH_BYTES = 9 << 19;
+
+  /** Of each listener that sites use. Their TLS is the largest part of a large round's work. */
+  private static final int TLS_THREADS =
+      Math.max(2, Math.min(8, Runtime.getRuntime().availableProcessors() / 2));
 
   /** Each holds TLS buffers on the shared heap. */
   private static final int MAX_CONNECTIONS = 4_096;
@@ -76,6 +87,8 @@ public record SecuredBroker(
     all.put("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer");
     all.put("super.users", "User:" + OPERATOR);
     all.put("socket.request.max.bytes", Integer.toString(MAX_REQUEST_BYTES));
+    all.put("listener.name.local.num.network.threads", Integer.toString(TLS_THREADS));
+    all.put("message.max.bytes", Integer.toString(MAX_BATCH_BYTES));
     return settings.withProperties(all);
   }
 
@@ -89,6 +102,7 @@ public record SecuredBroker(
     Map<String, String> all = new HashMap<>(closed(settings).properties());
     all.merge("listeners", ",SITES://" + bind, String::concat);
     all.merge("advertised.listeners", ",SITES://" + address, String::concat);
+    all.put("listener.name.sites.num.network.threads", Integer.toString(TLS_THREADS));
     all.put("listener.name.sites.max.connections", Integer.toString(MAX_CONNECTIONS));
     all.put("max.connections.per.ip", Integer.toString(MAX_CONNECTIONS_PER_ADDRESS));
     // That limit spans all listeners, and tunnelled sites must not lock the job out.

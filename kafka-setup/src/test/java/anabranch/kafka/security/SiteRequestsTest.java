@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import anabranch.kafka.broker.FreePort;
+import anabranch.kafka.broker.JobListener;
 import anabranch.kafka.broker.LocalBroker;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.kafka.broker.LoginTraffic;
@@ -17,12 +18,16 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Properties;
+import java.util.concurrent.Future;
 import org.apache.kafka.clients.admin.Admin;
 import org.apache.kafka.clients.admin.NewTopic;
 import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
+import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.InvalidRecordException;
+import org.apache.kafka.common.errors.SaslAuthenticationException;
 import org.apache.kafka.common.quota.ClientQuotaFilter;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 import org.junit.jupiter.api.Tag;
@@ -69,6 +74,8 @@ class SiteRequestsTest {
             .hasCauseInstanceOf(InvalidRecordException.class);
       }
       send(site, "none", topics.updates(), "st.mary");
+      assertThatThrownBy(() -> sendBatchOfSeven(site, topics.clients()))
+          .hasCauseInstanceOf(InvalidRecordException.class);
       send(site, "none", topics.clients(), "junk-1");
       assertThatThrownBy(() -> send(site, "none", topics.clients(), "junk-2"))
           .hasCauseInstanceOf(InvalidRecordException.class);
@@ -77,8 +84,13 @@ class SiteRequestsTest {
       assertThatThrownBy(() -> send(site, "none", topics.clients(), "st.mary"))
           .hasCauseInstanceOf(InvalidRecordException.class);
 
-      // 256 MiB hold 447 such records, and five are there.
-      send(site, "zstd", topics.updates(), "st.mary", 600_000, 442);
+      assertThatThrownBy(() -> send(site, "none", topics.updates(), "st.mary", 2 << 20, 1))
+          .hasCauseInstanceOf(InvalidRecordException.class);
+      sendBatchOfSeven(site, topics.updates());
+      requireOwnPassword(broker.jobListener().orElseThrow(), password);
+
+      // 256 MiB hold 447 such records, and twelve are there.
+      send(site, "zstd", topics.updates(), "st.mary", 600_000, 435);
       assertThatThrownBy(() -> send(site, "none", topics.updates(), "st.mary"))
           .hasCauseInstanceOf(InvalidRecordException.class);
       send(operator, "none", topics.rounds(), "1");
@@ -119,6 +131,40 @@ class SiteRequestsTest {
       for (Socket socket : sockets) {
         socket.close();
       }
+    }
+  }
+
+  private void requireOwnPassword(JobListener listener, String ofOperator) throws Exception {
+    Properties job = new Properties();
+    job.putAll(listener.login());
+    job.put("bootstrap.servers", listener.address());
+    assertThat(listener.address()).startsWith("127.0.0.1:");
+    try (Admin admin = Admin.create(job)) {
+      assertThat(admin.listTopics().names().get()).contains(topics.updates());
+    }
+    for (String user : List.of("job", "operator")) {
+      Properties other = login(0, "PLAIN", "plain.Plain", user, ofOperator);
+      job.put("sasl.jaas.config", other.get("sasl.jaas.config"));
+      try (Admin admin = Admin.create(job)) {
+        assertThatThrownBy(admin.listTopics().names()::get)
+            .hasCauseInstanceOf(SaslAuthenticationException.class);
+      }
+    }
+  }
+
+  private static void sendBatchOfSeven(Properties site, String topic) throws Exception {
+    Properties all = new Properties();
+    all.putAll(site);
+    all.putAll(Map.of("compression.type", "none", "batch.size", 5 << 20, "linger.ms", 60_000));
+    try (KafkaProducer<byte[], byte[]> producer =
+        new KafkaProducer<>(all, new ByteArraySerializer(), new ByteArraySerializer())) {
+      byte[] key = "st.mary".getBytes(StandardCharsets.UTF_8);
+      List<Future<RecordMetadata>> sent = new ArrayList<>();
+      for (int i = 0; i < 7; i++) {
+        sent.add(producer.send(new ProducerRecord<>(topic, key, new byte[600_000])));
+      }
+      producer.flush();
+      sent.get(0).get();
     }
   }
 

@@ -15,6 +15,7 @@ import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.config.FederationConfigLoader;
 import anabranch.kafka.broker.BrokerLogs;
+import anabranch.kafka.broker.JobListener;
 import anabranch.kafka.broker.LocalBroker;
 import anabranch.kafka.broker.LocalBrokerSettings;
 import anabranch.kafka.topics.Difference;
@@ -87,6 +88,7 @@ public final class LocalFederation implements AutoCloseable {
   private final boolean flinkIsGiven;
   private final Consumer<String> listener;
   private LocalBroker broker;
+  private Optional<JobListener> jobListener = Optional.empty();
   private FederationConfig config;
   private LocalFlink flink;
   private JobID job;
@@ -247,6 +249,7 @@ public final class LocalFederation implements AutoCloseable {
       listener.accept("the Kafka broker");
       broker = LocalBroker.start(how.brokerSettings);
       bootstrapServers = broker.bootstrapServers();
+      jobListener = broker.jobListener();
     }
     config = how.config.load(bootstrapServers);
     if (how.withoutModel) {
@@ -345,6 +348,7 @@ public final class LocalFederation implements AutoCloseable {
     LocalFederation sibling =
         of(servers -> other).on(other.kafka().bootstrapServers()).on(startFlink()).prepare();
     sibling.checkpoints = checkpointDirectory;
+    sibling.jobListener = jobListener;
     if (broker != null && !other.kafka().topics().keepUpdates()) {
       sibling.cleanup = LogCleanup.start(new BrokerLogs(broker), other, connection());
     }
@@ -378,7 +382,7 @@ public final class LocalFederation implements AutoCloseable {
     flink.schedulerMode().ifPresent(mode -> settings.set(JobManagerOptions.SCHEDULER_MODE, mode));
     StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment(settings);
     env.setParallelism(start.parallelism());
-    Main.define(env, config, start.rewind(), start.takeOver(), start.allowLostRounds());
+    Main.define(env, forJob(config), start.rewind(), start.takeOver(), start.allowLostRounds());
     beside.accept(env);
     StreamGraph graph = ReactiveMode.graphOf(env);
     graph.setJobName(Main.jobName(config));
@@ -386,6 +390,12 @@ public final class LocalFederation implements AutoCloseable {
       graph.setSavepointRestoreSettings(SavepointRestoreSettings.forPath(start.savepoint()));
     }
     submit(graph);
+  }
+
+  /** A configuration for this federation's broker, as a job in this process should use it. */
+  @Internal
+  public FederationConfig forJob(FederationConfig given) {
+    return jobListener.map(own -> given.through(own.address(), own.login())).orElse(given);
   }
 
   /** Submits any other job in place of the federation's, and returns once it is there. */
