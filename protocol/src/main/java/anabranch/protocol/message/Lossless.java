@@ -2,6 +2,7 @@
 package anabranch.protocol.message;
 
 import anabranch.protocol.Internal;
+import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -19,6 +20,13 @@ public enum Lossless {
 
   /** The same for uploads. */
   public static final String UPLOAD_RATE = PlanExtras.PREFIX + "upload-rate";
+
+  /** The metric in which a client reports how long a quota held its previous upload back. */
+  public static final String THROTTLED_SECONDS = PlanExtras.PREFIX + "throttled-seconds";
+
+  /** These describe a client's link and not its training, so reports do not average them. */
+  public static final List<String> LINK_METRICS =
+      List.of(DOWNLOAD_RATE, UPLOAD_RATE, THROTTLED_SECONDS);
 
   private static final String KEY = PlanExtras.PREFIX + "lossless";
 

@@ -28,6 +28,7 @@ import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.notice.CompressionAdvice;
 import anabranch.udf.round.notice.NormNotices;
+import anabranch.udf.round.notice.UploadLimits;
 import anabranch.udf.round.update.Contributions;
 import anabranch.udf.round.update.HeldOutRows;
 import anabranch.udf.round.update.Submission;
@@ -205,6 +206,7 @@ final class RoundClosing {
             failure.map(RoundFeature.Failure::note).orElse(""),
             shortStep,
             advice,
+            UploadLimits.note(round),
             success ? MetricPooling.note(round, sums) : "",
             best.warning(plan, contributions),
             alarms(contributions));

@@ -72,6 +72,20 @@ class SlowLinksTest {
                 : "transfers took much of the round: encoding.preset: bounded-error would save about 30 of its 40 s, .*");
   }
 
+  @Test
+  void theReportNamesTheSitesThatTheirUploadLimitHasDelayed() {
+    ControlPlane plane = running(policy());
+    round(plane, Map.of());
+    assertThat(plane.lastReport().note()).isEmpty();
+
+    round(plane, Map.of(Lossless.THROTTLED_SECONDS, 3.4));
+
+    assertThat(plane.lastReport().note())
+        .startsWith("the upload limit delayed the previous update of a, b by up to 3 s")
+        .contains("--max-upload");
+    assertThat(plane.lastReport().metrics()).isEmpty();
+  }
+
   private static ControlPlane running(PolicyBuilder policy) {
     ControlPlane plane = ControlPlane.loaded(policy.build());
     checkIn(plane, "a", UPGRADED);

@@ -95,9 +95,8 @@ public record Contributions(
     }
     Map<String, Double> metrics =
         averages(each, heldOut == null ? Contribution::weight : heldOut.weights(each), masked);
-    metrics
-        .keySet()
-        .removeAll(List.of(Lossless.DOWNLOAD_RATE, Lossless.UPLOAD_RATE, PooledCount.MIN_ROWS));
+    metrics.keySet().removeAll(Lossless.LINK_METRICS);
+    metrics.remove(PooledCount.MIN_ROWS);
     MeanNhsic nhsic = MeanNhsic.of(each, masked, plan.training().batchSize());
     nhsic.replaceIn(metrics);
     if (similarity) {
