@@ -14,6 +14,7 @@ from anabranch._protocol.codec._bounded_error import error_of
 from anabranch._protocol.codec._shared_low_rank import CHECK_WORDS, Terms
 from anabranch._protocol.privacy import masked_parameters
 from anabranch._protocol.transport.console import amount
+from anabranch._protocol.transport.upload_pace import SLOW, UploadPace
 from anabranch._protocol.wire import block_marks
 from anabranch._protocol.wire.features import max_deadline_millis
 from anabranch._protocol.wire.records import Fields
@@ -23,6 +24,7 @@ LINE_SECONDS = 30  # between two printed lines about one transfer
 MEASURE_SECONDS = 10  # after which a rate is trusted
 REPORTS_PER_DEADLINE = 4
 MARGIN = 1.25  # of a suggested deadline
+FAST = 2 * SLOW  # a link that has carried this much is not to blame for slow transfers
 VALUE_BITS = {"F32": 32, "F16": 16, "BF16": 16}
 
 
@@ -30,12 +32,16 @@ class Observer:
     """Is told how a transfer goes. This one does nothing."""
 
     rates: Mapping[str, float] = types.MappingProxyType({})  # bytes per second by direction, where measured
+    throttled_seconds = 0.0  # for which a quota held the latest upload back; 0 if that was negligible
 
     def receiving(self) -> None:
         """Bytes have arrived, but no complete record yet."""
 
     def advanced(self, size: int, remaining: int) -> None:
         """A record of `size` bytes was transferred, and about `remaining` bytes will follow."""
+
+    def paced(self, pace: UploadPace) -> None:
+        """An upload is complete, and went like this."""
 
     def interrupted(self, away: Away) -> bool:
         """The brokers do not answer. Returns whether a download should try again."""
@@ -104,6 +110,8 @@ class Transfers(Observer):
         self._manifest: Fields = {}
         self._upload_bytes = 0  # estimated once per download, because that takes a while for a large model
         self._warned: set[str] = set()
+        self._proven_rate = 0.0  # that the latest upload has shown, if it is at least FAST
+        self._has_named_limit = False
 
     def follow(self, plan: Fields | None) -> None:
         """Names the plan that the client is answering from now on, if any."""
@@ -140,6 +148,22 @@ class Transfers(Observer):
         if self._current is None:
             self._training_seconds = self._begin("upload").began_at - self._downloaded_at
             self._report_progress()
+
+    def paced(self, pace: UploadPace) -> None:
+        transfer = self._current
+        if transfer is None or not transfer.done:
+            return
+        is_limited = pace.throttled_seconds >= max(1.0, transfer.elapsed / 10)
+        self.throttled_seconds = pace.throttled_seconds if is_limited else 0.0
+        if is_limited and not self._has_named_limit:
+            self._has_named_limit = True
+            self._say(f"the server's upload limit for this site delayed an upload of {amount(transfer.done)} "
+                      f"by {duration(self.throttled_seconds)}. Ask the operator for an invitation with a "
+                      "higher --max-upload")
+        # The waits were then for a busy broker, which compression would only give more work. Links are
+        # rarely slower downstream. A quota counts bytes, so under one the mean rate is what matters.
+        self._proven_rate = pace.peak if pace.peak >= FAST and not is_limited else 0.0
+        self.rates = {direction: max(rate, self._proven_rate) for direction, rate in self.rates.items()}
 
     def uploaded(self) -> None:
         """The brokers have the whole update."""
@@ -188,7 +212,8 @@ class Transfers(Observer):
         is_long = transfer.measured_seconds >= 1 or transfer.elapsed >= 3 and transfer.done >= 128 << 10
         known = self.rates.get(transfer.direction, math.inf)
         if is_long or transfer.done > known * max(transfer.elapsed, 0.1):
-            self.rates = {**self.rates, transfer.direction: transfer.rate}
+            least = self._proven_rate if transfer.direction == "download" else 0.0
+            self.rates = {**self.rates, transfer.direction: max(transfer.rate, least)}
 
     def _report_seconds(self) -> float:
         return float(self._plan["durationMillis"]) / 1000 / REPORTS_PER_DEADLINE if self._plan else math.inf

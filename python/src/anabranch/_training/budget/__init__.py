@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 from anabranch._base.factory import is_factory
+from anabranch._base.memory.context import has_budget
 from anabranch._base.memory.context import in_dry_run as in_dry_run
 from anabranch._base.memory.context import reading_from as reading_from
 from anabranch._base.memory.context import shared_process as shared_process
@@ -59,7 +60,7 @@ def site_budget(max_memory: int | str | None, folder: pathlib.Path, say: Callabl
         from anabranch._training.budget.site import Budget
 
         budget = Budget(meter, folder, say)
-        with budget.guard:
+        with budget.guard, has_budget.set(True):
             yield budget
 
 

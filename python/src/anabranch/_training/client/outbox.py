@@ -54,13 +54,14 @@ class Outbox:
     """
 
     def __init__(self, folder: pathlib.Path, encoder: UpdateEncoder, upload: Upload,
-                 old: Mapping[int, Sliced], new: Mapping[int, Sliced], lossless: bool = False) -> None:
+                 old: Mapping[int, Sliced], new: Mapping[int, Sliced],
+                 compress: Callable[[Fields], Fields] | None = None) -> None:
         """Narrows the encoder to the upload's segments.
 
         old, new: The trained blocks before and after training.
-        lossless: Whether to compress float32 values.
+        compress: Compresses a segment's float32 values without loss.
         """
-        self._lossless = lossless
+        self._compress = compress
         self._folder, self._encoder, self._upload, self._old, self._new = folder, encoder, upload, old, new
         sent = {segment["index"] for segment in upload.segments}
         self._omitted = [segment for segment in encoder.segments if segment["index"] not in sent]
@@ -100,7 +101,7 @@ class Outbox:
         encoder, encoding = self._encoder, self._encoder.encoding
         return ((encoding["index"], encoding["value"], encoder.code[0]) == ("DENSE", "F32", PLAIN)
                 and not (encoding["errorFeedback"] or encoder.method or encoder.sparse or encoder.slices)
-                and not (self._lossless or _bounded_error.error_of(encoding))
+                and not (self._compress or _bounded_error.error_of(encoding))
                 and FLOAT_BYTES * sum(segment["length"] for segment in encoder.segments) > IN_MEMORY_BYTES)
 
     def _encode_trained(self, segment: Fields, residual: Mapping[int, Floats]
@@ -145,7 +146,7 @@ class Outbox:
 
     def _add(self, segment: Fields, coded: Fields, kept: Floats | None) -> None:
         coded = self._upload.compact(segment, coded)
-        self._spool.append(_lossless.compressed(coded) if self._lossless else coded)
+        self._spool.append(self._compress(coded) if self._compress else coded)
         if kept is not None:
             self._draft(segment["block"])[place(segment)] = kept
 

@@ -227,9 +227,9 @@ class UpdateWriter:
             encoder._low_rank.weight = pooled_count.weight_of(plan, samples)
             encoder._low_rank.heaviest = max(1.0, plan["maxSamples"] / self._state.samples)
         more = _shared_low_rank.residual_marks(plan)
-        rates = self._topics.observer.rates
-        lossless = slow_link.compresses(plan, rates)
-        with Outbox(self._state.folder, encoder, upload, trained.old, trained.new, lossless) as outbox:
+        link = self._topics.observer
+        compress = slow_link.compressor(plan, link.rates)
+        with Outbox(self._state.folder, encoder, upload, trained.old, trained.new, compress) as outbox:
             if expected:
                 novelty = Novelty(plan, encoder.segments, trained.old, trained.new, expected)
                 outbox.encode_innovation(novelty)
@@ -242,7 +242,8 @@ class UpdateWriter:
                 state = run.after_encoding(outbox.segments, encoder, trained.new)
                 self._method_store.stage(run.method, announcement, state)
             pooled = None if _is_exact(encoder.manifest) else self._pooled(announcement, samples, metrics)
-            shown = slow_link.with_rates(pooled.shown if pooled else metrics, plan, rates)
+            shown = slow_link.with_rates(pooled.shown if pooled else metrics, plan, link.rates,
+                                         link.throttled_seconds)
             terms = pooled.terms if pooled else {}
             update = self._head(plan, samples, shown, **_logged(terms),
                                 values=sum(segment["length"] for segment in encoder.segments),

@@ -10,6 +10,7 @@ from typing import Any
 
 from confluent_kafka import KafkaError, KafkaException, Producer
 
+from anabranch._base.memory.context import has_budget
 from anabranch._protocol.transport.cluster import (
     MAX_UNACKNOWLEDGED, PIPELINED as PIPELINED, Cluster, is_refusal)
 from anabranch.errors import AnabranchError, Away
@@ -18,8 +19,10 @@ from anabranch._protocol.transport.local_login import requires_signatures
 from anabranch._protocol.transport.renewal import replacement_settings
 from anabranch._protocol.wire.records import Fields, Records
 from anabranch._protocol.wire.signature import HEADER, Signer
+from anabranch._training.client.batches import Batches
 from anabranch._training.client.state import State
 from anabranch._protocol.transport.transfer import Observer
+from anabranch._protocol.transport.upload_pace import UploadPace
 from anabranch._protocol.transport.watchdog import Watchdog
 from anabranch._protocol.privacy import _stored_masks
 
@@ -32,7 +35,8 @@ STALLED = 60.0  # seconds without an acknowledgement after which a connection is
 class Sent:
     """A record on its way."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_batched: bool = False) -> None:
+        self.is_batched, self.handed_at = is_batched, time.monotonic()
         self.answered = False
         self.error: Any = None
 
@@ -49,7 +53,9 @@ class Uplink:
             raise AnabranchError(f"the invitation of {invitation.client} has no signing key, which serve "
                                  "requires since it was started with --address: ask the operator for a "
                                  "new invitation, or pass your own key with Invitation.read(FILE, key=KEY)")
-        self._cluster, self._records, self._producer = cluster, records, cluster.producer(**PIPELINED)
+        self._cluster, self._records, self._pace = cluster, records, UploadPace()
+        self._producer = cluster.producer(**PIPELINED, throttle_cb=self._pace.throttled)
+        self._batches = Batches(cluster, self._pace)
         self._federation, self._key = invitation.federation, invitation.client.encode()
         self.signer = Signer(invitation.key) if invitation.key else None
         self._checking_in: Sent | None = None
@@ -67,20 +73,25 @@ class Uplink:
         self.observer = Observer()  # of uploads
         self._log: Callable[..., None] = lambda record, **fields: None
         self._watchdog = Watchdog(self._serve_events)
-        if isinstance(self._producer, Producer):  # simulated sites share one, which has its own thread
+        self._is_simulated = not isinstance(self._producer, Producer)
+        if not self._is_simulated:  # simulated sites share a producer, which has its own thread
             self._watchdog.start()
 
     def _serve_events(self) -> None:
         """If this swallows a fatal error, the next record meets it again."""
+        self._batches.poll()
         self._producer.poll(0)
 
     def _logged(self, schema: str, fields: Fields) -> bytes:
         self._log("skip" if schema == "ClientSkip" else "check-in", **fields)
         return self._records.encode(schema, fields)
 
-    def _hand_over(self, topic: str, value: bytes) -> Sent:
-        topic, sent = f"{self._federation}.{topic}", Sent()
+    def _hand_over(self, topic: str, value: bytes, in_batch: bool = False) -> Sent:
+        topic, sent = f"{self._federation}.{topic}", Sent(in_batch)
         headers: Any = [(HEADER, self.signer.sign(topic, self._key, value))] if self.signer else None
+        if in_batch:
+            self._batches.produce(topic, value, self._key, headers, sent)
+            return sent
         self._poll(0)
         if not self._unanswered:
             self._heard = time.monotonic()
@@ -134,7 +145,9 @@ class Uplink:
         """Gives up what is under way, and continues with a new producer."""
         with contextlib.suppress(KafkaException):  # it repeats a fatal error
             self._producer.purge()
-        self._producer = self._cluster.producer(**PIPELINED, **replacement_settings(self._replaced))
+        self._batches.close()
+        self._producer = self._cluster.producer(
+            **PIPELINED, **replacement_settings(self._replaced), throttle_cb=self._pace.throttled)
         self._under_way, self._unanswered, self._checking_in, self._reporting = {}, [], None, None
         self._window, self._streaming = 1, None
 
@@ -213,21 +226,41 @@ class Uplink:
         if self._sending != state.pending.file:
             self._sending, self._under_way = state.pending.file, {}
             self._part_at = self._heard = time.monotonic()
+            self._pace.begin()
+            self._batches.begin()
         end = time.monotonic() + 1
         missing = {part: state.pending.lengths[part] for part in state.missing()}
         while missing:
-            for part in missing:
-                if not self._has_room():
-                    break
-                if part not in self._under_way:
-                    self._log("update part", planId=state.pending.plan_id, part=part, bytes=missing[part])
-                    self._under_way[part] = self._hand_over("updates", self._sealed(state, part))
-            self._poll(0.1)
+            self._send_more(state, state.pending.plan_id, missing)
+            self._await_answers(is_last=len(self._under_way) == len(missing))
             self._take_answers(state, missing)
-            if time.monotonic() > end:
+            if missing and time.monotonic() > end:
                 self._require_progress()
                 return False
+        self.observer.paced(self._pace)
         return True
+
+    def _send_more(self, state: State, plan_id: int, missing: dict[int, int]) -> None:
+        # A memory budget has no room for two batches.
+        may_batch, remaining = not (self._is_simulated or has_budget.get()), sum(missing.values())
+        for part in missing:
+            if part not in self._under_way:
+                in_batch = may_batch and self._batches.has_room(remaining)
+                if not in_batch and (self._batches.are_in_use or not self._has_room()):
+                    return
+                self._log("update part", planId=plan_id, part=part, bytes=missing[part])
+                self._under_way[part] = self._hand_over("updates", self._sealed(state, part), in_batch)
+
+    def _await_answers(self, is_last: bool) -> None:
+        for_batches = self._batches.are_under_way and not self._singles()
+        self._poll(0 if for_batches else 0.1)
+        self._batches.poll(0.1 if for_batches else 0, is_last)
+        if self._batches.give_up_if_failed():
+            self._under_way = {part: sent for part, sent in self._under_way.items()
+                               if sent.answered or not sent.is_batched}
+
+    def _singles(self) -> int:
+        return sum(not sent.is_batched for sent in self._under_way.values())
 
     def _sealed(self, state: State, part: int) -> bytes:
         record, masks = state.record(part), state.pending.masks if state.pending else None
@@ -235,7 +268,7 @@ class Uplink:
 
     def _has_room(self) -> bool:
         """The producer may still hold the records of an earlier update."""
-        return len(self._under_way) < self._window and len(self._unanswered) < UNDER_WAY
+        return self._singles() < self._window and len(self._unanswered) < UNDER_WAY
 
     def _take_answers(self, state: State, missing: dict[int, int]) -> None:
         self._cluster.require_access()
@@ -245,6 +278,8 @@ class Uplink:
                 if sent.error:
                     raise self._cluster.problem(sent.error, f"{self._federation}.updates")
                 state.acknowledge(part)
+                self._heard = time.monotonic()
+                self._pace.acknowledged(sent.handed_at, missing.get(part, 0))
                 self._adapt()
                 self.observer.advanced(missing.pop(part, 0), sum(missing.values()))
 
@@ -259,6 +294,7 @@ class Uplink:
     def close(self) -> None:
         """Gives up what is under way."""
         self._watchdog.stop()
+        self._batches.close()
         with contextlib.suppress(KafkaException):  # it would hide the error that ended the site
             self._producer.purge()
             self._producer.flush(1)
