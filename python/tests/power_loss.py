@@ -1,10 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """Cuts the power of `serve` and of its sites at seeded points of one run.
 
-    python tests/power_loss.py [POINTS [SEED]]
+    python tests/power_loss.py [POINTS [SEED [SIZE]]]
 
 Each machine has an ext4 image of its own. A power loss kills its process and shuts the file system down
 without flushing it, which drops all data and folder entries that were not synced. It needs root.
+From a SIZE of five million values, the updates are dense and travel in batches.
 """
 import contextlib
 import fcntl
@@ -24,6 +25,7 @@ import numpy as np
 
 import anabranch
 from anabranch._protocol.transport.topics import Topics
+from anabranch._training.client import batches
 
 SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2  # EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
 SIZE = 200_000  # large enough for state files beside a checkpoint's metadata
@@ -32,17 +34,18 @@ PATIENCE = 300
 COMMAND = [sys.executable, "-m", "anabranch"]
 
 
-def initial():
-    return {"w": np.zeros(SIZE, np.float32), "head": np.zeros(2, np.float32)}
+def initial(size):
+    return {"w": np.zeros(size, np.float32), "head": np.zeros(2, np.float32)}
 
 
 def digest(array):
     return hashlib.sha256(array.tobytes()).hexdigest()
 
 
-def site(name, gate):
+def site(name, gate, size):
     """Moves toward a target of its own. The gate file holds the last round that may be trained."""
-    target = np.random.default_rng(SITES.index(name)).standard_normal(SIZE, np.float32)
+    target = np.random.default_rng(SITES.index(name)).standard_normal(int(size), np.float32)
+    batches.SLOW = batches.SLOW_SECONDS = 0  # also on a busy machine, and right after a power loss
 
     def fit(model, ask):
         while ask.round > int(pathlib.Path(gate).read_text()):
@@ -51,7 +54,7 @@ def site(name, gate):
         model["w"] += np.float32(0.1) * (target - model["w"])
         model["head"] += model["w"][:2]
 
-    model = anabranch.join(f"{name}.invite", initial(), fit, samples=10, state="state").model
+    model = anabranch.join(f"{name}.invite", initial(int(size)), fit, samples=10, state="state").model
     print(f"ended with {digest(model['w'])} {digest(model['head'])}", flush=True)
 
 
@@ -113,7 +116,7 @@ class Machine:
 
 
 class Federation:
-    def __init__(self, root, rounds, stack):
+    def __init__(self, root, rounds, size, stack):
         root.mkdir()
         self.gate, self.rounds = root / "gate", rounds
         self.allow(0)
@@ -122,7 +125,7 @@ class Federation:
         stack.callback(self.server.close)
         self.sites = []
         for name in SITES:
-            command = [sys.executable, os.path.abspath(__file__), name, self.gate]
+            command = [sys.executable, os.path.abspath(__file__), name, self.gate, str(size)]
             self.sites.append(Machine(root, name, command))
             stack.callback(self.sites[-1].close)
         self.machines = [self.server, *self.sites]
@@ -130,7 +133,7 @@ class Federation:
             f"federation: default\nkafka.bootstrap-servers: localhost:{free_port()}\n"
             f"cohort: {{size: 2, min-available: 2}}\nround: {{limit: {rounds}, deadline: 1h}}\n"
             "aggregation.optimizer: momentum(1, 0.5)\n"
-            "encoding: {preset: top-k(0.2), error-feedback: true}\n")
+            + ("encoding: {preset: top-k(0.2), error-feedback: true}\n" if size < 5_000_000 else ""))
         self.server.sync()
         self.server.start()
         self.wait("the broker", lambda: self.server.has_said("for a model"))
@@ -138,7 +141,7 @@ class Federation:
             self.server.run("invite", name, f"--output={machine.folder / name}.invite")
             machine.sync()
         self.operator = self.server.folder / "runs/default/operator.invite"
-        anabranch.publish(initial(), self.operator, local=["head"])
+        anabranch.publish(initial(size), self.operator, local=["head"])
         for machine in self.sites:
             machine.start()
 
@@ -183,17 +186,17 @@ class Federation:
                 "reports": [(each["round"], each["outcome"], each["modelVersion"]) for each in reports]}
 
 
-def main(points=32, seed=1):
+def main(points=32, seed=1, size=SIZE):
     chance = random.Random(seed)
     with tempfile.TemporaryDirectory() as folder:
         with contextlib.ExitStack() as stack:
-            calm = Federation(pathlib.Path(folder, "calm"), points, stack)
+            calm = Federation(pathlib.Path(folder, "calm"), points, size, stack)
             calm.finish()
             expected = calm.outcome()
         assert expected["reports"] == [(each, "COMPLETED", each) for each in range(1, points + 1)]
         assert [each[0] for each in expected["sites"]] == [expected["exported"]] * len(SITES)
         with contextlib.ExitStack() as stack:
-            run = Federation(pathlib.Path(folder, "interrupted"), points, stack)
+            run = Federation(pathlib.Path(folder, "interrupted"), points, size, stack)
             run.cut_power([run.server])  # right after the model was acknowledged
             for number in range(1, points + 1):
                 run.train(number)
