@@ -101,7 +101,8 @@ def main() -> None:
             points = [own["accuracy"] - dense["accuracy"] for dense, own in pairs]
             losses = [own["loss"] / dense["loss"] - 1 for dense, own in pairs]
             spread = statistics.stdev(points) if pairs[1:] else 0
-            down = f", {statistics.mean(own.get('down', 0) for _, own in pairs):.2f} down" if given.offline else ""
+            received = statistics.mean(own.get("down", 0) for _, own in pairs)  # known only offline
+            down = f", {received:.2f} down" if received else ""
             print(f"{preset}, {name}: dense {statistics.mean(dense['accuracy'] for dense, _ in pairs):.1f}%, "
                   f"{statistics.mean(points):+.2f} ± {spread:.2f} points, "
                   f"loss {statistics.mean(losses):+.1%}, "

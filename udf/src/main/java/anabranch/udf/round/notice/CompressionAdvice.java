@@ -28,6 +28,7 @@ public final class CompressionAdvice {
   /** The part of a round that a setting must save. */
   private static final double WORTHWHILE = 0.25;
 
+  private static final String AUTO = "encoding.preset: " + CompressionChoice.AUTO;
   private static final int SLICES = 4;
   private static final int CIPHER_BITS = 40;
   private static final double BOUNDED_BITS = 2;
@@ -60,8 +61,9 @@ public final class CompressionAdvice {
         || slowest.isEmpty()) {
       return "";
     }
-    Remedy remedy =
-        remedy(plan, CompressionChoice.of(policy, sites, ModelOutline.of(manifest), slowest));
+    CompressionChoice auto =
+        CompressionChoice.of(policy, sites, ModelOutline.of(manifest), slowest);
+    Remedy remedy = remedy(plan, policy, auto);
     double saved = 0;
     for (Submission update : round.complete()) {
       // A plain update shows how far lossless compression has shortened the version too.
@@ -88,7 +90,7 @@ public final class CompressionAdvice {
             remedy.proviso());
   }
 
-  private static Remedy remedy(Plan plan, CompressionChoice auto) {
+  private static Remedy remedy(Plan plan, FederationPolicy policy, CompressionChoice auto) {
     Protection protection = plan.protectionOrPlain();
     if (protection.kind() == Protection.Kind.ENCRYPTED) {
       double bits = plan.encoding().errorFeedback() ? UNCHANGED : (double) CIPHER_BITS / SLICES;
@@ -98,26 +100,20 @@ public final class CompressionAdvice {
     if (preset.isEmpty()) {
       return new Remedy("downlink.preset: " + BoundedError.NAME, UNCHANGED, BOUNDED_BITS, "");
     }
-    double bits =
-        protection.kind() == Protection.Kind.MASKED
-            ? Math.log(2.0 * plan.cohort().size() + 1) / Math.log(2)
-            : BOUNDED_BITS;
-    String named = "encoding.preset: " + preset.get();
-    return switch (auto.level()) {
-      case FEW_BITS ->
-          new Remedy(
-              "encoding.preset: auto",
-              bits,
-              BOUNDED_BITS,
-              " (it chooses %s)".formatted(preset.get()));
-      case INT16, FLOAT32 ->
-          new Remedy(
-              named,
-              bits,
-              BOUNDED_BITS,
-              ", but measure its accuracy (auto compresses less, because %s)"
-                  .formatted(auto.reason()));
-    };
+    boolean isMasked = protection.kind() == Protection.Kind.MASKED;
+    double bits = isMasked ? Math.log(2.0 * plan.cohort().size() + 1) / Math.log(2) : BOUNDED_BITS;
+    if (auto.level() == CompressionChoice.Level.FEW_BITS) {
+      return new Remedy(AUTO, bits, BOUNDED_BITS, " (it chooses %s)".formatted(preset.get()));
+    }
+    if (auto.level() == CompressionChoice.Level.INT16 && policy.downlink() == null) {
+      boolean hasServers = isMasked && !protection.masksBetweenSites();
+      return new Remedy(AUTO, hasServers ? UNCHANGED : Short.SIZE, Short.SIZE, "");
+    }
+    return new Remedy(
+        "encoding.preset: " + preset.get(),
+        bits,
+        BOUNDED_BITS,
+        ", but measure its accuracy (auto compresses less, because %s)".formatted(auto.reason()));
   }
 
   /** Empty if the uploads are compressed already, or if no preset fits the plan. */
