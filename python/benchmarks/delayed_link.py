@@ -22,6 +22,10 @@ class DelayedBytes(socketserver.ThreadingTCPServer):
         self._target, self.round_trip, self.port = (host, port), round_trip, self.server_address[1]
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
+    def server_close(self) -> None:
+        self.shutdown()  # or its thread would spin on the closed socket
+        super().server_close()
+
     def finish_request(self, request: socket.socket, client_address: object) -> None:
         time.sleep(self.round_trip)  # TCP's handshake
         with contextlib.suppress(ConnectionRefusedError), socket.create_connection(self._target) as server:

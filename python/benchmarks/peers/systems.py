@@ -154,6 +154,11 @@ class _PeerSystem(System):
 
 
 class Flare(_PeerSystem):
+    def check(self) -> None:
+        super().check()
+        if "FATAL_SYSTEM_ERROR" in (self.folder / "log.txt").read_text()[self._logged:]:
+            raise RuntimeError(f"the job has failed: see the logs in {self.folder}")
+
     def start(self) -> None:
         self._programs = peer = self._peer("flare")
         super().start()
@@ -165,6 +170,7 @@ class Flare(_PeerSystem):
 
     @contextlib.contextmanager
     def running(self, row: str, settings: Sequence[str]) -> Iterator[dict[str, str]]:
+        self._logged = len((self.folder / "log.txt").read_text())
         # Inline arrays save a round trip per 2 MiB, but take more time on loopback.
         job, inline = ("python", HERE / "flare_job.py", self._admin), self.links is not None
         self._programs.run(*job, "submit", self.shared, row.partition("-")[2], inline, *self.sites)
