@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Finds combinations of columns that are constant in all but a few rows of all sites, without summing values.
 
-See "Versions of analyses" in docs/protocol.md for the steps, and for what each of them shows.
+See "Small groups" in docs/protocol.md for the steps, and for what each of them shows.
 """
 
 from __future__ import annotations

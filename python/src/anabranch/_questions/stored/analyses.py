@@ -1,8 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Versions 1 to 5 of the analyses.
 
-Each asks for the sums that its release asked for, and gives that release's result bit for bit. See "Versions
-of analyses" in docs/protocol.md.
+Each asks for the sums that its release asked for, and gives that release's result bit for bit.
 """
 
 from __future__ import annotations

@@ -73,7 +73,10 @@ def program(analysis: Analysis, design: CountedDesign) -> Program[Document]:
 def _merge(censored: Array, events: Array, least: int) -> SharedTimes:
     """Merges times until no combination of the fit's sums is of fewer than `least` rows.
 
-    See "Versions of analyses" in docs/protocol.md for the reasoning.
+    The server learns a sum for each merged time, and the sums over all events and over all rows. Any
+    combination of those weights a row by a function of its time that is continuous, and linear in the hazard
+    within each merged time. So it can cancel only one tie of events for each merged time, and one tie of
+    censored rows.
     """
     if not events.any() or not is_small(np.array([censored, events]), least).any():
         return SharedTimes(np.arange(len(events)))
