@@ -120,6 +120,7 @@ def failed_site_and_resume(operator, study):
     operator.open(run)
     operator.click("Resume")
     expect(operator.state(run)).to_have_text("finished")
+    expect(operator.site("south")).not_to_contain_text("ZeroDivisionError")
     expect(operator.page.locator("#rounds summary", has_text="completed")).to_have_count(8)
 
 
@@ -185,6 +186,10 @@ def analysis_of_a_researcher(operator, study):
         operator.look(page, f"queued-{role}")
 
     own = pages["researcher"]
+    address = own.url
+    own.goto(address.replace(f"/run/{run}/", "/run/77"))
+    expect(own.locator("body")).to_have_text(re.compile("^there is no run 77"))
+    own.goto(address)
     own.goto(own.url.replace(f"/run/{run}/", f"/run/{spare}/"))
     own.get_by_role("button", name="Stop").click()
     expect(own.locator("#reason")).to_have_text("stopped by alice")

@@ -6,6 +6,7 @@ from __future__ import annotations
 import contextlib
 import hmac
 import http.server
+import json
 import re
 import secrets
 import urllib.parse
@@ -16,6 +17,7 @@ lazy from anabranch._protocol.invitation import Invitation
 lazy from anabranch._researcher.channel import Channel, Request
 
 _PAGE = re.compile(r"/|/runs|/run/\d+/")  # these hold no data, and a link can carry no token
+_RUN_WITHOUT_SLASH = re.compile(r"/run/\d+")
 _LOCAL = re.compile(r"(localhost|127\.0\.0\.1)(:\d+)?")
 MAX_FORM_BYTES = 256
 HEADERS = {"Cache-Control": "no-store", "Referrer-Policy": "no-referrer", "X-Frame-Options": "DENY"}
@@ -43,6 +45,8 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         if not _LOCAL.fullmatch(self.headers.get("Host", "")):
             self._refuse(403, "open the dashboard as localhost")
+        elif _RUN_WITHOUT_SLASH.fullmatch(self.path):
+            self._begin(302, {"Location": f"{self.path}/"})
         elif not (self.command == "GET" and _PAGE.fullmatch(self.path) or self._has_token()):
             self._refuse(403, "this request requires the access token: open the URL that the command printed")
         elif "/model" in self.path:  # a download would keep the pages waiting
@@ -66,6 +70,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         status = None
         try:
             for part in channel.parts([Request(self.command, self.path)]):
+                if status is None and part.status != 200 and _PAGE.fullmatch(self.path):
+                    self._refuse(404, json.loads(part.content)["error"])  # a browser would show the JSON
+                    return
                 if status is None:
                     # The page would take 403 for a missing token.
                     self._begin(409 if part.status == 403 else part.status, part.headers)

@@ -3,19 +3,6 @@
 
 const MOST_NOTED_SITES = 20;
 
-/** For a site that waits for its administrator, by its code. */
-const SITE_STEPS = new Map([
-  ["code-approval", "approve the code"], ["analysis-approval", "approve the run"], ["key-confirmation", "confirm the keys"],
-  ["consent", "consent to the run"],
-]);
-
-/** For a failure whose status has no remedy, by reason code. */
-const REMEDIES = new Map([
-  ["sites-lost", "Ask the administrators of these sites to correct the error."],
-  ["rounds-failed", "Remove the reason for which the sites have skipped the rounds, or have been rejected."],
-  ["job-failed", "The operator finds the error in the output of the server or of Flink, and has to correct it."],
-]);
-
 /** Only a researcher's summary has the field. */
 const mayChange = run => run.isOwn ?? true;
 
@@ -27,10 +14,10 @@ function continuation(run) {
 }
 
 function failureNotice(run) {
-  const state = stateOf(run), remedy = run.remedy ?? REMEDIES.get(run.reasonCode);
+  const state = stateOf(run);
   const sites = obstacles(run).filter(([name]) => !run.reason.includes(name));
   const titles = { refused: "A site has refused this run", suspended: "This run is suspended" };
-  const steps = [remedy, run.reasonCode !== "never-published" && continuation(run)];
+  const steps = [remedyOf(run), run.reasonCode !== "never-published" && continuation(run)];
   return {
     title: titles[state] ?? "This run has failed",
     tone: state === "refused" ? "warn" : "bad",
@@ -40,14 +27,12 @@ function failureNotice(run) {
 
 function queueNotice(run) {
   const sites = obstacles(run), more = sites.length - MOST_NOTED_SITES;
-  const steps = [...new Set(Object.values(run.sites).map(site => SITE_STEPS.get(site.code)).filter(Boolean))];
-  const step = steps.length && `Ask the site's administrator to ${steps.join(" and ")}. 'anabranch site review' there shows how.`;
   // That reason only repeats the sites.
   const reason = run.reasonCode === "awaiting-sites" && sites.length ? "" : run.reason || "it starts in a moment";
   return {
     title: "What this run waits for", tone: "warn",
     terms: [["Reason", reason], ...sites.slice(0, MOST_NOTED_SITES), ["Also", more > 0 && `${more} more sites`],
-      ["What to do", run.remedy ?? step]],
+      ["What to do", remedyOf(run)]],
   };
 }
 
@@ -59,10 +44,10 @@ function noticeOf(run) {
   }
   if (run.state === "FAILED") return failureNotice(run);
   if (!hasEnded(run) && (run.problem || run.reasonCode === "job-failing")) {
-    const remedy = run.remedy ?? "The server keeps trying. If the error stays, the operator has to correct it.";
-    return { title: "An error holds up this run", tone: "bad", terms: [["Cause", run.problem || run.reason], ["What to do", remedy]] };
+    return { title: "An error holds up this run", tone: "bad", terms: [["Cause", run.problem || run.reason], ["What to do", remedyOf(run)]] };
   }
-  return ["SUBMITTING", "QUEUED"].includes(run.state) ? queueNotice(run) : null;
+  const needsSites = run.state === "RUNNING" && !run.paused && remedyOf(run);
+  return needsSites || ["SUBMITTING", "QUEUED"].includes(run.state) ? queueNotice(run) : null;
 }
 
 function drawNotice(run) {

@@ -18,9 +18,40 @@ const toneOf = run => run.resultError ? "failed" : stateOf(run);
 const missingResult = run => run.reasonCode === "no-result" ? run.reason : run.resultError;
 const isSuspended = run => stateOf(run) === "suspended";
 const hasCode = run => run.code !== NO_CODE;
-const titleOf = run => run.name ? `Run ${run.id}: ${run.name}` : `Run ${run.id}`;
+const titleOf = run => `Run ${run.id}: ${nameOf(run)}`;
 const tagsOf = run => Object.entries(run.tags ?? {}).map(([key, value]) => value ? `${key}=${value}` : key);
 const pageOf = id => `${ROOT}run/${id}/${location.hash}`;
+
+/** Without a name of its own, the `app` of statistics is their dataset, and that of an evaluation is the model's. */
+function nameOf({ name, task, app, from }) {
+  if (name) return name;
+  if (task === "evaluation") return `evaluation of ${from?.replace(/^(\d+)(:final)?(?=$|:)/, "run $1") ?? app}`;
+  return task === "statistics" ? `statistics of ${app}` : app;
+}
+
+/** For a site that waits for its administrator, by its code. */
+const SITE_STEPS = new Map([
+  ["code-approval", "approve the code"], ["analysis-approval", "approve the run"], ["key-confirmation", "confirm the keys"],
+]);
+
+/** For a failure whose status has no remedy, by reason code. */
+const REMEDIES = new Map([
+  ["sites-lost", "the submitter should check the run; if there is no mistake, ask these sites to correct the error"],
+  ["rounds-failed", "the submitter should remove the reason for which the sites have skipped the rounds, or have been rejected"],
+  ["job-failed", "the operator finds the error in the output of the server or of Flink, and has to correct it"],
+]);
+
+const sentence = text => `${text[0].toUpperCase()}${text.slice(1)}${text.endsWith(".") ? "" : "."}`;
+
+/** Who has to do what before the run can go on, with one sentence in each line. It is empty if nobody has to. */
+function remedyOf(run) {
+  const steps = [...SITE_STEPS].map(([code, step]) => [step, Object.keys(run.sites).filter(name => run.sites[name].code === code)])
+    .filter(([, names]) => names.length && !hasEnded(run))
+    .map(([step, names]) => `ask the administrator of ${siteNames(names)} to ${step}; 'anabranch site review' there shows how`);
+  const retrying = !hasEnded(run) && (run.problem || run.reasonCode === "job-failing")
+    && "the server keeps trying; if the error stays, the operator has to correct it";
+  return [...steps, run.remedy ?? REMEDIES.get(run.reasonCode), retrying].filter(Boolean).map(sentence).join("\n");
+}
 
 /** The sites that hold up a run, as [name, why]. */
 function obstacles(run) {
