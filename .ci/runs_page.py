@@ -35,6 +35,7 @@ def check(page, study):
     expect(rows).to_have_count(len(study.runs.list()))
     expect(rows.last).to_contain_text("st_mary (failed, the column 'absent' is missing)")
 
+    check_selection(page)
     select(8, 9)
     last = [f"Run {row['run']}: {row['heldOutScore']:.4g}".replace("-", "\N{MINUS SIGN}")
             for row in study.runs.compare([8, 9])]
@@ -52,6 +53,10 @@ def check(page, study):
     select(3, 5, 6, 8, 9)
     for curve in "roc", "calibration":
         expect(page.locator(f"#results path.{curve}")).to_have_count(2)
+    roc = page.get_by_role("img", name="Pooled ROC curve")
+    expect(roc.locator(".legend")).to_contain_text([re.compile(r"AUC 0\.\d{3}")] * 2)
+    box = roc.locator("path.roc").first.evaluate("path => [path.getBBox().width, path.getBBox().height]")
+    assert abs(box[0] - box[1]) < 1, box
     expect(page.locator("#results")).to_contain_text("mean of site AUCs")
     expect(page.get_by_role("img", name="dose")).to_be_visible()
     dose, _ = json.loads((study.runs.show(3).folder / "result.json").read_text())["columns"]
@@ -75,6 +80,19 @@ def check(page, study):
     for request in requests:
         assert address.partition("#")[2] not in request.url.partition("#")[0]
         assert not request.headers.get("referer")
+
+
+def check_selection(page):
+    """The newest runs are shown until the first tick, and only ticked runs afterwards."""
+    expect(page.locator("#curve path.run")).to_have_count(2)
+    expect(page.locator("#list input:checked")).to_have_count(0)
+    page.get_by_label("Search runs").fill("statistics of")
+    expect(page.locator("#curves")).to_be_hidden()
+    page.get_by_label("3", exact=True).check()
+    page.reload()
+    expect(page.locator("#run-counts")).to_contain_text("Selected for comparison: 3.")
+    expect(page.locator("#results h2")).to_have_text([re.compile("^Run 3: statistics")])
+    expect(page.locator("#curves")).to_be_hidden()
 
 
 def listed(page):
@@ -136,7 +154,7 @@ def check_list(page, study):
 
 
 def check_phases(page, address, study):
-    """A refused run is not held up, unlike a suspended one. A score of the sites' models has no version."""
+    """Suspended and refused runs need a person. A score of the sites' models has no version."""
     store, cause, remedy = study.runs.show(8).folder.parent, "a ward has too few rows", f"merge {MARKUP}"
     fixed, status = (json.loads((store / "8" / name).read_text()) for name in ("run.json", "status.json"))
     kept = {"state": "FAILED", "outcome": "FAILED", "resumableUntil": "2099-01-01T00:00:00Z"}
@@ -158,13 +176,15 @@ def check_phases(page, address, study):
     expect(refused.nth(2)).to_have_text("refused")
     expect(refused.last).to_have_text(f"{remedy}; cause: north ({cause})")
     expect(page.locator("#waiting li > *")).to_have_text(
-        ["Run 21", "suspended: too few sites are left", "northfailed, KeyError"])
+        [re.compile("^Run 21: "), "suspended: it cannot continue without these sites",
+         "northfailed, KeyError", re.compile("^The submitter should check"),
+         re.compile("^Run 20: "), f"refused: north ({cause})", "", f"Merge {MARKUP}."])
     if sys.argv[1:]:
         page.screenshot(path=pathlib.Path(sys.argv[1]).with_stem("phases"), full_page=True)
     page.goto(address.replace("#", "run/20/#"))
     expect(page.locator("#state")).to_have_text("refused")
     expect(page.locator("main > :visible").first.locator("dt, dd")).to_have_text(
-        ["Cause", f"north ({cause})", "What to do", re.compile(f"^{re.escape(remedy)}")])
+        ["Cause", f"north ({cause})", "What to do", re.compile(f"^{re.escape(remedy)}", re.I)])
     for button in "Resume", "Stop":
         expect(page.get_by_role("button", name=button)).to_be_enabled()
     assert page.locator("img").count() == 0

@@ -47,7 +47,6 @@ def check(reader):
 
     page.goto(reader.address)
     expect(page.locator("#list tbody tr").first).to_contain_text("Study of 7 analyses")
-    page.get_by_role("button", name="Clear selection").click()
     page.get_by_label(str(RUN), exact=True).check()
     expect(page.locator("#results h2")).to_have_count(1 + len(entries))
 

@@ -3,12 +3,35 @@
 
 const MOST_METRICS = 100;
 const CURVE_HEIGHT = 300;
+const PREVIEWED = 3;
+const SELECTION_KEY = `runs selected at ${ROOT}`;
 
 let chosenMetric = null;
 /** By run id: its rounds, and when the run had ended as they were read. A resumed run ends again. */
 const curves = new Map();
 /** By run id: its settings and all its sites, which the list leaves out. */
 const summaries = new Map();
+
+/** The ids of the runs that the user has ticked. The tab keeps them through a reload. */
+const selection = () => JSON.parse(sessionStorage.getItem(SELECTION_KEY)) ?? [];
+const keepSelection = ids => sessionStorage.setItem(SELECTION_KEY, JSON.stringify(ids));
+
+function chosenOf(runs) {
+  const ids = new Set(selection());
+  return runs.filter(run => ids.has(run.id));
+}
+
+/** Until the user ticks a run or searches for one, the page shows the newest that have started. */
+function comparedOf(runs) {
+  const chosen = chosenOf(runs);
+  return chosen.length || d3.select("#search").property("value") ? chosen : runs.filter(run => run.startedAt).slice(-PREVIEWED);
+}
+
+/** It names the runs, because a search may hide them. */
+function selectionText(runs) {
+  const chosen = chosenOf(runs).map(run => run.id);
+  return chosen.length ? `Selected for comparison: ${chosen.join(", ")}.` : "Select runs to compare them.";
+}
 
 const roundsOf = run => curves.get(run.id)?.rounds ?? [];
 

@@ -2,7 +2,6 @@
 // The home page, with its table of runs. Names, tags and errors are only ever set as text.
 
 const REFRESH_MILLIS = 2000;
-const PRESELECTED = 3;
 const PAGE_ROWS = 50;
 
 const formatScore = d3.format(".4~g");
@@ -26,7 +25,7 @@ function scoreColumn(title, which) {
 /** A cell has a text and a note below it. The first two columns hold a checkbox and a link. */
 const COLUMNS = [
   { title: "Run", text: run => run.id, descending: true },
-  { title: "Name", text: run => run.name ?? run.app, note: run => tagsOf(run).join(" · ") },
+  { title: "Name", text: nameOf, note: run => tagsOf(run).join(" · ") },
   { title: "State", text: stateOf, note: run => missingResult(run) && "no result" },
   scoreColumn("Best", "best"),
   scoreColumn("Last", "last"),
@@ -43,20 +42,17 @@ const COLUMNS = [
 let overview = { runs: [], sites: [] };
 let order = { column: COLUMNS[0], descending: true };
 let rowLimit = PAGE_ROWS;
-/** Null until the user selects a run; until then the newest runs that have started are shown. */
-let selection = null;
 
-const selected = () => selection
-  ? overview.runs.filter(run => selection.has(run.id)) : overview.runs.filter(run => run.startedAt).slice(-PRESELECTED);
+const selected = () => comparedOf(overview.runs);
 
 function select(ids) {
-  selection = new Set(ids);
+  keepSelection(ids);
   draw();
   loadComparison(selected()).then(draw, showProblem);
 }
 
 function toggle({ target }, run) {
-  const others = selected().map(each => each.id).filter(id => id !== run.id);
+  const others = selection().filter(id => id !== run.id);
   select(target.checked ? [...others, run.id] : others);
 }
 
@@ -64,7 +60,7 @@ function toggle({ target }, run) {
 function listed() {
   const words = d3.select("#search").property("value").toLowerCase().split(/\s+/).filter(Boolean);
   const matches = run => {
-    const text = [run.id, run.name, ...tagsOf(run), stateOf(run), run.app, run.task, run.submitter, run.code.slice(0, 12),
+    const text = [run.id, nameOf(run), ...tagsOf(run), stateOf(run), run.app, run.task, run.submitter, run.code.slice(0, 12),
       detailsOf(run), missingResult(run) && "no result"].join(" ").toLowerCase();
     return words.every(word => text.includes(word));
   };
@@ -90,7 +86,7 @@ function drawList() {
     .property("hidden", column => unused.includes(column))
     .attr("aria-sort", column => column !== order.column ? null : order.descending ? "descending" : "ascending");
 
-  const all = listed(), shown = selected();
+  const all = listed(), shown = chosenOf(overview.runs);
   const rows = d3.select("#list tbody").selectChildren().data(all.slice(0, rowLimit), run => run.id)
     .join(enter => enter.append("tr").html('<td><label><input type="checkbox"><span></span></label></td>'
       + '<td><a></a><small></small></td>'
@@ -109,7 +105,7 @@ function drawList() {
 
   setText(d3.select("#run-counts"), !overview.runs.length ? "There are no runs yet. Start one with: anabranch run submit APP"
     : `Showing ${rows.size()} of ${all.length} ${all.length < overview.runs.length ? "matching " : ""}runs. `
-      + `${shown.length} selected for comparison.`);
+      + selectionText(overview.runs));
   d3.select("#list").property("hidden", !all.length);
   d3.select("#more").property("hidden", all.length <= rowLimit);
   d3.select("#clear").property("disabled", !shown.length);
@@ -154,7 +150,7 @@ async function refresh() {
   setTimeout(refresh, REFRESH_MILLIS);
 }
 
-d3.select("#search").on("input", () => { rowLimit = PAGE_ROWS; drawList(); });
+d3.select("#search").on("input", () => { rowLimit = PAGE_ROWS; draw(); });
 d3.select("#more").on("click", () => { rowLimit += PAGE_ROWS; drawList(); });
 d3.select("#clear").on("click", () => select([]));
 d3.select("#to-sites").on("click", () => goTo(document.querySelector("#site-list")));
