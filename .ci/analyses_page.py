@@ -111,6 +111,9 @@ def add_statistics(store, sites):
     result = statistics_of(sites, ["pressure", "visits", "local"],
                            dict.fromkeys(["ward", "unit"], ["icu", MARKUP, "rare"]))
     del result["sums"]
+    pressure = result["columns"][0]  # merged bins are drawn as a density
+    del pressure["edges"][3]
+    pressure["counts"][2:4] = [sum(pressure["counts"][2:4])]
     shutil.copytree(PYTHON / "tests/fixtures/totals-4/run-store/1", draft := store / "draft")
     documents.write(draft / "run.json", documents.read(draft / "run.json") | {"id": STATISTICS})
     documents.write(draft / "result.json", result)
@@ -121,7 +124,7 @@ def add_suspended(store):
     """Call this once the server runs, because the run has no topics."""
     add_run(store, SUSPENDED, ANALYSES[COX], {
         "state": "FAILED", "outcome": "FAILED", "phase": "suspended", "reasonCode": "sites-lost",
-        "reason": "too few sites are left: west (failed, the table has changed)",
+        "reason": "it cannot continue without west (failed, the table has changed)",
         "resumableUntil": "2099-06-15T12:00:00Z",
         "sites": {"west": {"state": "failed", "detail": "the table has changed"}}})
 
@@ -235,6 +238,13 @@ def effects_by_site(reader):
         row["remaining"] for row in result["flow"]]
     assert documents.read(reader.download("JSON")) == result
     reader.has_the_exported_csv(BY_SITE)
+    assert "'@site" not in reader.download("CSV: the main table").read_text()
+
+    reader.page.set_viewport_size({"width": 360, "height": 800})
+    for title, name in ("Coefficients", "term"), ("Effects by site", "site"):
+        headings = reader.page.get_by_role("region", name=title, exact=True).get_by_role("columnheader")
+        box = headings.get_by_text("odds ratio").bounding_box()
+        assert headings.first.inner_text() == name and box["x"] + box["width"] < 360
 
 
 def table_one(reader):
@@ -259,6 +269,10 @@ def statistics(reader):
     expect(page.locator("#results svg")).to_have_count(3)
     assert list(reader.table("Columns")["mean"] == "suppressed") == [False, False, True, False, False]
     expect(page.locator("#results svg").first).to_contain_text("rows per unit")
+    counts = pd.read_csv(reader.download("CSV: Categories"))
+    assert list(counts["category"]) == list(reader.table("Categories")["category"]) == [
+        "icu", f"{MARKUP} or rare"]
+    assert counts["rows"].sum() == sum(map(len, tables().values()))
     expect(page.locator("#results")).to_contain_text(f"merged: {MARKUP} or rare")
     expect(page.locator("img")).to_have_count(0)
     reader.look("statistics")
@@ -269,6 +283,7 @@ def cox(reader):
     has_tests(reader.table("Tests of proportional hazards"), result["proportional_hazards"])
     assert abs(float(reader.terms("#results")["concordance within sites"]) - result["concordance"]) < 1e-4
     assert result["table"][-1]["P>|z|"] == 0 and list(reader.table("Coefficients")["P>|z|"])[-1] == "<0.001"
+    assert pd.read_csv(reader.download("CSV: the main table"))["P>|z|"].min() > 0
 
 
 def products(reader):
@@ -296,8 +311,11 @@ def survival(reader):
     assert {"days", "probability of survival", "frail = 0", "frail = 1"} <= set(texts_of(svg))
     assert svg.count('class="survival"') == 2 and "var(" not in svg
     reader.has_the_exported_csv(CURVES, "the curves")
-    assert list(pd.read_csv(reader.download("CSV: Medians"))["rows"]) == [
-        row["rows"] for row in reader.result(CURVES)["overview"]]
+    medians, rows = pd.read_csv(reader.download("CSV: Medians")), pd.concat(tables().values())
+    assert list(medians["rows"]) == [row["rows"] for row in reader.result(CURVES)["overview"]]
+    assert medians["median"][0].startswith("not reached")
+    at_risk = (rows["days"] >= 200)[rows["frail"] == 0].sum()
+    assert {"At risk: frail = 0", f"{at_risk:,}"} <= set(texts_of(svg))
     expect(reader.page.locator("#clients")).not_to_contain_text("of the weight")
 
 
@@ -329,11 +347,10 @@ def run_list(reader):
     page = reader.page
     page.goto(reader.address)
     rows = page.locator("#list tbody tr")
-    expect(rows).to_have_count(SUSPENDED)
+    expect(rows).to_have_count(STATISTICS)
     expect(page.locator("#list")).not_to_contain_text(re.compile("last-round|stop.target"))
-    expect(rows.nth(SUSPENDED - DIVERGING)).to_contain_text(re.compile("no result.*does not converge"))
-    expect(rows.nth(SUSPENDED - COX)).to_contain_text("Cox regression of died by days")
-    page.get_by_role("button", name="Clear selection").click()
+    expect(rows.nth(STATISTICS - DIVERGING)).to_contain_text(re.compile("no result.*does not converge"))
+    expect(rows.nth(STATISTICS - COX)).to_contain_text("Cox regression of died by days")
     for run in 1, 2, 3, 4, DIVERGING:
         page.get_by_label(str(run), exact=True).check()
     expect(page.locator("#results h2")).to_have_count(4)

@@ -50,6 +50,14 @@ def test_the_coefficient_is_the_effect_under_its_condition():
     assert "condition" not in model(["sex", "age"]).table
 
 
+def test_a_csv_file_has_no_p_value_of_zero_and_no_escaped_site(tmp_path):
+    result = model(["age", "@site"])
+    result._document["table"][0]["P>|z|"] = 0.0
+    result.to_csv(tmp_path / "result.csv")
+    table = pd.read_csv(tmp_path / "result.csv")
+    assert 0 < table["P>|z|"][0] <= 1e-299 and "site[T.b]" in set(table["term"])
+
+
 def test_effects_by_site_state_the_other_conditions():
     result = model(["sex", "age", "@site", "sex:age", "sex:@site"])
     assert set(result.site_effects[["effect", "condition"]].itertuples(index=False, name=None)) == {

@@ -268,7 +268,8 @@ def test_an_evaluation_scores_the_model_of_its_study(sites, tmp_path):
     steps = [site.start(fitted_models.site_of(model, model.rows(tests[name]), PrivacyFloor(), Limits()).ask,
                         Limits(), seat) for name, seat in seats(tests).items()]
     run(steps)
-    assert result.documents["check"] == report(steps[0].outcome["result"], list(tests), "main")
+    assert result.documents["check"] == report(steps[0].outcome["result"], list(tests), "main", "test")
+    assert result["check"]["dataset"]["main"] == "test"
     assert result["check"]["pooled AUC"]["main"] > 0.5
 
 

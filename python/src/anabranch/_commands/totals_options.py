@@ -6,12 +6,15 @@ from __future__ import annotations
 import argparse
 import csv
 import pathlib
+import sys
 from collections.abc import Mapping, Sequence
 
 from anabranch._base.documents import Document
+from anabranch._base.tabulation import write_csv
 from anabranch._commands.output import print_json, print_rows
 from anabranch.errors import AnabranchError
 lazy from anabranch._base.yaml_file import read_yaml
+lazy from anabranch._questions.analyses.reports import csv_lines
 lazy from anabranch._questions.studies.results import result_for
 lazy from anabranch._questions.totals.summary import printed_rows
 lazy from anabranch._tables.column_spec import category_names
@@ -90,7 +93,7 @@ def print_analysis(document: Document, style: str) -> None:
         raise AnabranchError("a study has several tables: write them with 'anabranch run export RUN --output "
                              "FOLDER'")
     elif style == "csv":
-        print_rows(document["table"], style)
+        write_csv(csv_lines(document["table"]), sys.stdout)
     else:
         print(result.summary())
 

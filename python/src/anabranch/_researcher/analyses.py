@@ -10,7 +10,7 @@ from collections.abc import Iterator
 
 from anabranch._base import documents
 from anabranch._base.documents import Document
-from anabranch._base.tabulation import lines_of, write_csv
+from anabranch._base.tabulation import write_csv
 from anabranch._questions.analyses.definition import APP, Analysis
 from anabranch._researcher.run import Run, read_run
 from anabranch.errors import AnabranchError
@@ -20,7 +20,7 @@ lazy from anabranch._apps.folder import extra_of
 lazy from anabranch._protocol.privacy.exact_sums import TENSOR, Runs
 lazy from anabranch._protocol.transport.download import combined_digest
 lazy from anabranch._questions.analyses import plots
-lazy from anabranch._questions.analyses.reports import SECTIONS, report, with_current_notes
+lazy from anabranch._questions.analyses.reports import SECTIONS, csv_lines, report, with_current_notes
 lazy from anabranch._questions.analyses.results import (
     AnalysisResult,
     BoostingResult,
@@ -104,4 +104,4 @@ def export_beside(document: Document, folder: pathlib.Path) -> None:
         export_file(document, folder / "model.json")
     for name in SECTIONS.keys() & document.keys():
         with open(folder / f"{name}.csv", "w", encoding="utf-8", newline="") as stream:
-            write_csv(lines_of(document[name]), stream)
+            write_csv(csv_lines(document[name]), stream)

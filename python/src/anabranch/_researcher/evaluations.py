@@ -48,7 +48,8 @@ def _replayed(run: Run, given: Document | None) -> Document:
         model = FittedModel.read(given)
         ask = functools.partial(fitted_models.program, model, Rows.empty(model.analysis))
     outcome = site.observer(ask, sites).outcome_of(stored_sums(run))
-    return report(outcome["result"], sites, run.start_from) if "result" in outcome else outcome
+    dataset = given["dataset"] if given else None
+    return report(outcome["result"], sites, run.start_from, dataset) if "result" in outcome else outcome
 
 
 def _older(run: Run, given: Document | None) -> Document:

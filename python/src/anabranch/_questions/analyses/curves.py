@@ -88,8 +88,7 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
                            "time: choose an earlier one"
                            for group, own in zip(fit["groups"], until_horizon, strict=True)
                            if own is None]
-    if analysis.causes or until_horizon or "weighted" in fit:
-        found["at_risk"] = curve_summaries.at_risk(analysis["times"], fit)
+    found["at_risk"] = curve_summaries.at_risk(analysis["times"], fit)
     return found
 
 

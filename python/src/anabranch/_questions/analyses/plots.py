@@ -32,13 +32,13 @@ def of(document: Document) -> dict[str, str]:
 
 
 class Figure:
-    """labels: of the rows, in place of a vertical axis. start: of the horizontal one"""
+    """labels: of the rows, in place of a vertical axis. start: of the horizontal one. height: of the axes"""
 
     def __init__(self, title: str, across: tuple[str, float], up: tuple[str, float] = ("", 1),
-                 labels: Sequence[str] = (), start: float = 0) -> None:
+                 labels: Sequence[str] = (), start: float = 0, height: int = HEIGHT) -> None:
         self._start = start
         self._left = 70 + CHARACTER * max(map(len, labels), default=0)
-        self._bottom = TOP + (ROW * (len(labels) + 1) if labels else HEIGHT)
+        self._bottom = TOP + (ROW * (len(labels) + 1) if labels else height)
         self._most = across[1] or 1, len(labels) + 1 if labels else up[1] or 1
         self._parts, self._legend, self._colors = list[str](), 0, itertools.cycle(COLORS)
         self._width = max(self._left + WIDTH + 30, 20 + 8 * len(title))
@@ -50,7 +50,7 @@ class Figure:
         numbers = [(each, f"{each:.6g}") for each in forest_plot.ticks(0, self._most[1], False)]
         for tick, label in [(len(labels) - index, each) for index, each in enumerate(labels)] or numbers:
             self._text(self._left - 6, self.at((0, tick))[1], label, 'text-anchor="end"')
-        self._text(-TOP - HEIGHT / 2, 14, up[0], 'text-anchor="middle" transform="rotate(-90)"')
+        self._text(-TOP - height / 2, 14, up[0], 'text-anchor="middle" transform="rotate(-90)"')
 
     def at(self, point: Point) -> Point:
         return (round(self._left + WIDTH * (point[0] - self._start) / (self._most[0] - self._start), 1),

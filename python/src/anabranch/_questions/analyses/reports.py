@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import re
 from collections.abc import Sequence
 from typing import Any
 
@@ -226,6 +227,13 @@ def _df(analysis: Analysis, fit: Document) -> int | None:
 def printed_lines(rows: Sequence[Document]) -> Lines:
     """A p-value is 0 only because it has underflowed."""
     return lines_of([row | {key: f"<{LEAST_P:g}" for key in P_VALUES if row.get(key) == 0} for row in rows])
+
+
+def csv_lines(rows: Sequence[Document]) -> Lines:
+    """A bound keeps a column of p-values numeric. A spreadsheet would take "@site" for a formula."""
+    lines = lines_of([row | {key: LEAST_P for key in P_VALUES if row.get(key) == 0} for row in rows])
+    return [[re.sub(r"^@(?=site\b)", "", cell) if isinstance(cell, str) else cell for cell in line]
+            for line in lines]
 
 
 def analysis_of(document: Document) -> Analysis:

@@ -15,7 +15,7 @@ import numpy as np
 from anabranch._base.documents import Document
 from anabranch._base.optional import optional
 from anabranch._base.printable import printable
-from anabranch._base.tabulation import aligned, lines_of, write_csv
+from anabranch._base.tabulation import aligned, write_csv
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses import curve_summaries, forest_plot, model_tests, plots
 from anabranch._questions.analyses.bins import feature_names
@@ -33,6 +33,7 @@ from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.reports import (
     SECTIONS,
     analysis_of,
+    csv_lines,
     printed_lines,
     require_result,
     with_current_notes,
@@ -137,7 +138,7 @@ class AnalysisResult:
             path: The file to create or replace.
         """
         with open(path, "w", encoding="utf-8", newline="") as stream:
-            write_csv(lines_of(self._document["table"]), stream)
+            write_csv(csv_lines(self._document["table"]), stream)
 
     def predict(self, table: Any) -> Array:
         """Returns the means or probabilities that a GLM or boosted trees predict for the rows of a table.

@@ -21,8 +21,11 @@ def mean_label(metric: str) -> str:
     return f"mean of site {'AUCs' if metric == AUC else LABELS.get(metric, metric)}"
 
 
-def report(found: Document, sites: Sequence[str], model: object) -> Document:
-    """The row is a list of pairs, because the order of its columns matters."""
+def report(found: Document, sites: Sequence[str], model: object, dataset: str | None = None) -> Document:
+    """The row is a list of pairs, because the order of its columns matters.
+
+    dataset: on which a fitted model was scored. An app chooses its own data and its own score
+    """
     intervals = [f"{key}_interval" for key in _INTERVALS]
     result: Document = dict.fromkeys(["auc", "accuracy", *_BINARY, *intervals])
     result |= {"roc": [], "calibration": [], "max_error": {}, **found, "sites": sorted(sites)}
@@ -42,6 +45,8 @@ def report(found: Document, sites: Sequence[str], model: object) -> Document:
         row += interval("auc", "pooled AUC")
         for key, label in _BINARY.items():
             row += [[label, result[key]], *interval(key, label)]
+    if dataset is not None:
+        row += [["dataset", dataset], *[["score", "R²"]] * ("heldOutScore" in means)]
     return result | {"row": row}
 
 

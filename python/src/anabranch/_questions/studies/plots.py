@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 from anabranch._base.documents import Document
 from anabranch._questions.analyses.forest_plot import COLOR, LONGEST_NAME
-from anabranch._questions.analyses.plots import Figure
+from anabranch._questions.analyses.plots import WIDTH, Figure
 from anabranch._questions.studies.stored import ANALYSIS, STATISTICS
 from anabranch._questions.totals.summary import category_counts
 
@@ -23,7 +23,9 @@ def of(task: str, result: Document) -> dict[str, str]:
     if task == ANALYSIS:
         return {"losses": _losses(losses)} if (losses := result["fit"].get("losses")) else {}
     if task != STATISTICS:
-        return {key: _curve(result[key], *CURVES[key]) for key in CURVES if result[key]}
+        auc = {"roc": f", AUC {result['auc']:.3f}"} if result["auc"] is not None else {}
+        return {key: _curve(result[key], title + auc.get(key, ""), *axes)
+                for key, (title, *axes) in CURVES.items() if result[key]}
     stems = _stems([each["column"] for each in result["columns"]])
     drawn = {stem: _categories(each) if "categories" in each else _histogram(each)
              for stem, each in zip(stems, result["columns"], strict=True)}
@@ -45,7 +47,7 @@ def _losses(losses: Sequence[float]) -> str:
 
 
 def _curve(points: Sequence[Sequence[float]], title: str, across: str, up: str) -> str:
-    figure = Figure(title, (across, 1), (up, 1))
+    figure = Figure(title, (across, 1), (up, 1), height=WIDTH)
     figure.line([(0, 0), (1, 1)], "#bbb", 1)
     figure.line([(x, y) for x, y in points], COLOR)
     if len(points) == 1:

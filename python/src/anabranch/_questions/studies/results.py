@@ -34,7 +34,7 @@ def report(study: Study, outcome: Document, sites: Sequence[str]) -> Document:
         elif isinstance(question, Analysis):
             result = reports.report(question, own, sites)
         elif isinstance(question, Evaluation):
-            result = evaluations.report(own["result"], sites, question.label)
+            result = evaluations.report(own["result"], sites, question.label, question.dataset)
         else:
             result = statistics.document_of(own, sites)
         entries.append({"name": name, "task": entry.task, "result": result})

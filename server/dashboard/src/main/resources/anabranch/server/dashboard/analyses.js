@@ -38,7 +38,8 @@ function addSurvival(plots, id, result) {
       plot.append("path").attr("class", "gaps").attr("d", gapsOf(rows).map(straight).join(""))
         .attr("fill", "none").attr("stroke", color(index)).attr("stroke-width", 0.5);
     });
-    return analysis.group || incidence ? addLegend(svg, width, height, groups.map(([name]) => name)) : height;
+    const end = analysis.group || incidence ? addLegend(svg, width, height, groups.map(([name]) => name)) : height;
+    return addAtRisk(svg, x, end, result.at_risk ?? [], name => analysis.group ? `${analysis.group} = ${name}` : name);
   }).attr("class", "large");
   addDownload(figure.select(".caption"), "the curves", `run-${id}-result.csv`, () => csvOf(table));
 }
@@ -132,7 +133,7 @@ function addAnalysis(section, run) {
   if (result.fit.losses?.length) addLosses(plots, run.id, result.fit.losses);
 
   const caption = addTable(section, MAIN_TABLES.get(kind) ?? "Values", kind === "kaplan-meier" ? medians(result) : result.overview ?? result.table);
-  if (kind === "kaplan-meier") addDownload(caption, "Medians", `run-${run.id}-medians.csv`, () => csvOf(result.overview));
+  if (kind === "kaplan-meier") addDownload(caption, "Medians", `run-${run.id}-medians.csv`, () => csvOf(medians(result)));
   // The file has the whole table, as that of 'anabranch run export' has.
   else addDownload(caption, "the main table", `run-${run.id}-result.csv`, () => csvOf(result.table));
   if (result.site_effects?.some(row => !row.effect.startsWith(SITE))) {

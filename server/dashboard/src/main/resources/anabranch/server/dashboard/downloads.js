@@ -12,10 +12,15 @@ function csvCell(value) {
   return (isFormula ? "'" : "") + printable(value);
 }
 
+/** It stands for a p-value that has underflowed. A number keeps the column numeric. */
+const LEAST_P = 1e-300;
+
+/** As `csv_lines` in the Python package. A spreadsheet takes "@site" for a formula, so it becomes "site". */
 function csvOf(rows) {
   const columns = columnsOf(rows);
-  const lines = [columns, ...rows.map(row => columns.map(name => row[name]))];
-  return `${d3.csvFormatRows(lines.map(line => line.map(csvCell)))}\n`;
+  const lines = [columns, ...rows.map(row => columns.map(name => P_VALUES.includes(name) && row[name] === 0 ? LEAST_P : row[name]))];
+  const plain = value => typeof value === "string" ? value.replace(/^@(?=site\b)/, "") : value;
+  return `${d3.csvFormatRows(lines.map(line => line.map(plain).map(csvCell)))}\n`;
 }
 
 const MEDIA_TYPES = { csv: "text/csv", json: "application/json", svg: "image/svg+xml" };

@@ -45,24 +45,31 @@ function addLines(parent, x, y, lines, anchor) {
 const addRule = (parent, x1, y1, x2, y2, stroke = GRID) => parent.append("line").attr("class", stroke === GRID ? "grid" : null)
   .attr("x1", x1).attr("y1", y1).attr("x2", x2).attr("y2", y2).attr("stroke", stroke);
 
-/** Draws ticks [position, label] below a line. It leaves out each that would touch an earlier one. */
-function addTicks(parent, ticks, y, width) {
+/** Returns [middle, label, position] for each [position, label], and leaves out each that would touch an earlier one. */
+function apart(labels, width) {
   const drawn = [];
-  for (const [at, label] of ticks) {
+  for (const [at, label] of labels) {
     const half = widthOf(label) / 2, middle = Math.max(half, Math.min(at, width - half));
-    if (drawn.some(other => Math.abs(other.middle - middle) < other.half + half + 10)) continue;
-    drawn.push({ middle, half });
+    if (drawn.every(([other, text]) => Math.abs(other - middle) >= widthOf(text) / 2 + half + 10)) drawn.push([middle, label, at]);
+  }
+  return drawn;
+}
+
+/** Draws ticks [position, label] below a line. */
+function addTicks(parent, ticks, y, width) {
+  for (const [middle, label, at] of apart(ticks, width)) {
     addRule(parent, at, y, at, y + 5, RULE);
     addText(parent, middle, y + 14, label, "middle").attr("class", "x-tick");
   }
 }
 
 /** Draws the axes of two scales, whose ranges it sets, and returns the group to draw in. */
-function addAxes(parent, width, { x, y, xLabel, yLabel, isCount = false, height = PLOT.height }) {
+function addAxes(parent, width, { x, y, xLabel, yLabel, isCount = false, height = PLOT.height, isSquare = false }) {
   const { top, right, bottom } = PLOT, base = height - bottom, margin = yLabel ? 24 : 2;
   const values = y.bandwidth ? y.domain() : y.ticks(4).filter(value => !isCount || Number.isInteger(value));
   const labels = values.map(value => y.bandwidth ? shortened(value, width * 0.4) : plainNumber(value));
   const left = margin + 6 + (d3.max(labels, label => widthOf(label)) ?? 0);
+  if (isSquare) width = left + base - top + right;
   x.range([left, width - right]);
   y.range([base, top]);
   values.forEach((value, index) => {
@@ -76,6 +83,21 @@ function addAxes(parent, width, { x, y, xLabel, yLabel, isCount = false, height 
   addText(parent, (left + width - right) / 2, height - 8, shortened(xLabel, width - left), "middle");
   if (yLabel) addText(parent, -(top + base) / 2, 8, yLabel, "middle").attr("transform", "rotate(-90)");
   return parent.append("g");
+}
+
+/** The options of `addAxes` for two scales that must have the same length. They leave room for the labels. */
+const squareAxes = width => ({ isSquare: true, height: Math.min(width, 440) - 32 });
+
+/** Draws a line of numbers below the axis of time for each group of `atRisk`, and returns the lower edge. */
+function addAtRisk(parent, x, top, atRisk, labelOf) {
+  const groups = d3.groups(atRisk.filter(row => row.estimate !== null && row.time <= x.domain()[1]), row => row.group);
+  groups.forEach(([group, rows], index) => {
+    const y = top + 14 + 2 * LINE_HEIGHT * index, line = parent.append("g").attr("class", "at-risk");
+    addText(line, 0, y, shortened(`At risk: ${labelOf(group)}`, x.range()[1]));
+    const cells = rows.map(row => [x(row.time), (row.fewest < row.most ? "≈" : "") + plainNumber(row.estimate)]);
+    for (const [middle, text] of apart(cells, x.range()[1] + PLOT.right)) addText(line, middle, y + LINE_HEIGHT, text, "middle");
+  });
+  return top + (groups.length && 6 + 2 * LINE_HEIGHT * groups.length);
 }
 
 /** A scale whose ticks are whole numbers. */

@@ -30,8 +30,15 @@ const pClause = p => p < 0.001 ? "p < 0.001" : `p = ${pText(p)}`;
 const siteNames = sites => sites.length > MOST_SITES ? `${sites.length} sites` : sites.join(", ");
 const columnsOf = rows => [...new Set(rows.flatMap(Object.keys))];
 
+/** A phone shows only the first columns, so a ratio and its limits follow the row's name. */
+function ratioFirst(columns) {
+  const ratio = columns.slice(columns.indexOf("ratio low") - 1, columns.indexOf("ratio high") + 1);
+  const first = ["site", columns[0], ...ratio, "condition"].filter(name => columns.includes(name));
+  return ratio.length ? [...new Set([...first, ...columns])] : columns;
+}
+
 /** Returns its caption, which has room for a button. */
-function addTable(section, title, rows, columns = columnsOf(rows)) {
+function addTable(section, title, rows, columns = ratioFirst(columnsOf(rows))) {
   const caption = section.append("div").attr("class", "caption");
   caption.append("h3").text(title);
   const table = section.append("div").attr("class", "table").attr("tabindex", 0)
@@ -74,10 +81,12 @@ function addHistogram(plots, file, { column, edges, counts, below, above }) {
   });
 }
 
+const mergedName = merged => merged ? [...merged.categories, ...(merged.other ? ["(other)"] : [])].join(" or ") : "";
+const countsOf = ({ categories, merged }) =>
+  [...Object.entries(categories).filter(([, count]) => count !== null), ...merged ? [[mergedName(merged), merged.count]] : []];
+
 function addCategories(plots, file, { column, categories, other, merged }) {
-  const named = Object.entries(categories).filter(([, count]) => count !== null);
-  const joined = merged ? [...merged.categories, ...(merged.other ? ["(other)"] : [])].join(" or ") : "";
-  const all = d3.sort(merged ? [...named, [joined, merged.count]] : named, ([, count]) => -count);
+  const joined = mergedName(merged), all = d3.sort(countsOf({ categories, merged }), ([, count]) => -count);
   const rest = (other ?? 0) + d3.sum(all.slice(MOST_CATEGORIES), ([, count]) => count);
   const bars = all.slice(0, MOST_CATEGORIES);
   const remarks = [rest && `${plainNumber(rest)} in other categories`, merged && `merged: ${shortened(joined, FILE_WIDTH)}`].filter(Boolean);
@@ -111,6 +120,9 @@ function addStatistics(section, run) {
   const shown = rows.map((row, index) => Object.fromEntries(Object.entries(row)
     .map(([name, value]) => [name, isSuppressed(columns[index], name) ? "suppressed" : value])));
   addDownload(addTable(section, "Columns", shown), "Columns", `run-${run.id}-result.csv`, () => csvOf(rows));
+  const counts = columns.filter(each => each.categories && each.count !== null).flatMap(each =>
+    [...countsOf(each), ...each.other ? [["(other)", each.other]] : []].map(([category, rows]) => ({ column: each.column, category, rows })));
+  if (counts.length) addDownload(addTable(section, "Categories", counts), "Categories", `run-${run.id}-categories.csv`, () => csvOf(counts));
   const plots = section.append("div").attr("class", "plots");
   columns.forEach((column, index) => {
     if (column.count !== null && (column.categories ?? column.counts)) (column.categories ? addCategories : addHistogram)(plots, `run-${run.id}-column-${index + 1}`, column);
@@ -127,8 +139,15 @@ function calibrationCaveat(all) {
     + `, and by ${largest(result => result.max_error.calibration)} in the worst case`;
 }
 
+/** The dataset follows the model, and a score has the name of its measure. */
+function scoresOf({ row }) {
+  const { model, dataset, score, ...rest } = Object.fromEntries(row);
+  const named = Object.entries(rest).map(([name, value]) => [score ? name.replace(/ score$/, ` ${score}`) : name, value]);
+  return { model, ...dataset && { dataset }, ...Object.fromEntries(named) };
+}
+
 function addEvaluations(section, evaluations) {
-  const all = evaluations.map(run => results.get(run.id)), rows = all.map(result => Object.fromEntries(result.row));
+  const all = evaluations.map(run => results.get(run.id)), rows = all.map(scoresOf);
   const names = evaluations.map(run => run.entry ?? `Run ${run.id}`), file = `run-${evaluations.map(run => run.id).join("-")}`;
   if (globalThis.runPage || evaluations[0].entry) addHeading(section, evaluations[0], `evaluation at ${siteNames(all[0].sites)}`);
   else section.append("h2").text("Evaluation");
@@ -144,12 +163,14 @@ function addEvaluations(section, evaluations) {
     if (!lines.flat().length) continue;
     addFigure(plots, title, `${file}-${key}`, (svg, width) => {
       const x = d3.scaleLinear().domain([0, d3.max(lines.flat(2)) || 1]).nice(), y = x.copy(), top = x.domain()[1];
-      const plot = addAxes(svg, width, { x, y, xLabel, yLabel }), line = d3.line(point => x(point[0]), point => y(point[1]));
+      const square = squareAxes(width), plot = addAxes(svg, width, { x, y, xLabel, yLabel, ...square });
+      const line = d3.line(point => x(point[0]), point => y(point[1]));
       addRule(plot, x(0), y(0), x(top), y(top), RULE);
       // Round ends show a curve that has a single point.
       lines.forEach((points, index) => styleLine(plot.append("path").attr("class", key).attr("d", line(points)), index)
         .attr("stroke-linecap", points.length === 1 ? "round" : null));
-      return addLegend(svg, width, PLOT.height, rows.map((row, index) => `${names[index]}: model ${row.model}`));
+      const auc = index => key === "roc" && all[index].auc != null ? `AUC ${all[index].auc.toFixed(3)}, ` : "";
+      return addLegend(svg, width, square.height, rows.map((row, index) => `${names[index]}: ${auc(index)}model ${row.model}`));
     });
   }
   evaluations.forEach((run, index) => addSections(section, run, all[index], evaluations.length > 1 ? ` in run ${run.id}` : ""));
