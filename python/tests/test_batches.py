@@ -45,12 +45,13 @@ class Link:
     def require_access(self):
         pass
 
-    def upload(self, parts=100):
+    def upload(self, parts=100, sites=32):
         """Returns the number of records in each request."""
         self.requests, self.stored, missing = [], [], set(range(parts))
         pending = types.SimpleNamespace(file=str(self.now), plan_id=1, lengths=[RECORD] * parts, masks=None)
         state = types.SimpleNamespace(pending=pending, missing=lambda: sorted(missing),
                                       record=lambda part: part, acknowledge=missing.remove)
+        self.transfers.follow({**PLAN, "planId": self.now, "durationMillis": 10**9, "cohort": ["s"] * sites})
         self.transfers.uploading()
         while not self.uplink.deliver(state):
             pass
@@ -134,6 +135,13 @@ def test_after_a_failed_batch_all_records_arrive_singly_until_ten_minutes_have_p
     assert max(link.upload()) == 1
     link.now += 600
     assert max(link.upload()) == 8
+
+
+@pytest.mark.parametrize("sites", [33, 0])  # a plan that draws its sites lists none
+def test_a_large_cohort_sends_records_singly(connect, sites):
+    link = connect(1000)
+    link.upload()
+    assert link.upload(sites=sites) == [1] * 100
 
 
 def test_a_link_that_slows_down_returns_to_single_records(connect):

@@ -33,6 +33,7 @@ class Observer:
 
     rates: Mapping[str, float] = types.MappingProxyType({})  # bytes per second by direction, where measured
     throttled_seconds = 0.0  # for which a quota held the latest upload back; 0 if that was negligible
+    cohort_size = 0  # of the plan that is being answered; 0 if it does not list its sites
 
     def receiving(self) -> None:
         """Bytes have arrived, but no complete record yet."""
@@ -120,6 +121,7 @@ class Transfers(Observer):
         if self._plan and self._current:  # the round has closed during the upload
             self._warn_if_slow(self._current)
         self._plan, self._current, self._warned = plan, None, set()
+        self.cohort_size = len(plan["cohort"]) if plan else 0
         self._opened_at = self._reported_at = self._downloaded_at = time.monotonic()
 
     @contextlib.contextmanager

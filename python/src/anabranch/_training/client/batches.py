@@ -19,6 +19,7 @@ from anabranch._protocol.transport.upload_pace import SLOW, UploadPace
 RECORDS = 8  # in a batch
 MAX_BYTES = (4 << 20) + (128 << 10)  # of a batch; serve accepts 4.5 MiB
 MIN_BYTES = 16 << 20  # of the rest of an update, for which a second connection pays off
+MAX_SITES = 32  # in a round, because the broker holds a whole batch of each on its heap
 QUICK = 2.0  # seconds per batch, above which records travel alone again
 PATIENCE = 10.0  # seconds without an acknowledgement, after which the batches are given up
 SETTINGS = {

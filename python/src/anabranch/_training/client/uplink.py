@@ -19,7 +19,7 @@ from anabranch._protocol.transport.local_login import requires_signatures
 from anabranch._protocol.transport.renewal import replacement_settings
 from anabranch._protocol.wire.records import Fields, Records
 from anabranch._protocol.wire.signature import HEADER, Signer
-from anabranch._training.client.batches import Batches
+from anabranch._training.client.batches import MAX_SITES, Batches
 from anabranch._training.client.state import State
 from anabranch._protocol.transport.transfer import Observer
 from anabranch._protocol.transport.upload_pace import UploadPace
@@ -241,12 +241,13 @@ class Uplink:
         return True
 
     def _send_more(self, state: State, plan_id: int, missing: dict[int, int]) -> None:
-        # A memory budget has no room for two batches.
-        may_batch, remaining = not (self._is_simulated or has_budget.get()), sum(missing.values())
+        has_memory = not has_budget.get()  # a budget has no room for two batches
+        may_batch = has_memory and not self._is_simulated and 0 < self.observer.cohort_size <= MAX_SITES
+        remaining = sum(missing.values())
         for part in missing:
             if part not in self._under_way:
                 in_batch = may_batch and self._batches.has_room(remaining)
-                if not in_batch and (self._batches.are_in_use or not self._has_room()):
+                if not in_batch and (may_batch and self._batches.are_in_use or not self._has_room()):
                     return
                 self._log("update part", planId=plan_id, part=part, bytes=missing[part])
                 self._under_way[part] = self._hand_over("updates", self._sealed(state, part), in_batch)

@@ -11,7 +11,7 @@ import java.util.Properties;
  * and decrypted again, and the broker sends it straight from the page cache.
  *
  * <p>Other users of the machine can connect to loopback, but cannot read its traffic. The listener
- * therefore requires a password, which is new at each start and exists only in memory.
+ * therefore requires a password, which is new at each start and is given to no other process.
  *
  * @param address as {@code host:port}
  * @param login the client properties that replace those for the other listeners
