@@ -14,10 +14,11 @@ import numpy as np
 import pytest
 from stated_tables import days, described, numbers, values
 
-from anabranch import read_table
+from anabranch import AnabranchError, read_table
 from anabranch._base.optional import MissingPackages
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
+from anabranch._site.policy.site_config import SiteConfig
 from anabranch._tables import labeled_table, tables
 from anabranch._tables.table_format import declared
 from anabranch._tables.tables import TableError
@@ -187,6 +188,42 @@ def test_a_sas_transport_file_has_dates(tmp_path):
     file.write_bytes(file.read_bytes()[:-50])
     with pytest.raises(TableError, match="cut off"):
         numbers(file, "age")
+
+
+@pytest.mark.parametrize("version", [5, 8])
+@pytest.mark.parametrize("columns", [3, 11])
+def test_a_sas_transport_file_that_lacks_whole_records_is_refused(tmp_path, version, columns):
+    frame = pd.DataFrame({f"x{each}": [row + 0.3 for row in range(13)] for each in range(columns)})
+    pyreadstat.write_xport(frame, file := tmp_path / "a.xpt", file_format_version=version)
+    content, start = file.read_bytes(), file.read_bytes().index(b"HEADER RECORD*******OBS") + 80
+    assert len(numbers(file, "x0")) == 13
+    for end in range(start - 80, len(content), 80):
+        if version == 8 or (end - start) % (8 * columns):  # otherwise it equals a file with fewer rows
+            file.write_bytes(content[:end])
+            with pytest.raises(TableError, match="cut off"):
+                numbers(file, "x0")
+    file.write_bytes(content + content[240:])
+    with pytest.raises(TableError, match="several tables"):
+        numbers(file, "x0")
+
+
+def test_each_dataset_can_be_another_sheet_of_one_workbook(tmp_path):
+    file = workbook(tmp_path / "a.xlsx", ["x"], [1],
+                    change=lambda sheet: list(map(sheet.parent.create_sheet("later").append, [["y"], [2]])))
+    (tmp_path / "site.yaml").write_text(
+        "data: {train: a.xlsx, test: a.xlsx, other: a.xlsx}\n"
+        "tables: {train: {sheet: Sheet}, test: {sheet: later, rename: {y: x}}}")
+    config = SiteConfig.read(tmp_path / "site.yaml")
+    with declared(config.tables):
+        assert [numbers(config.data[name], "x") for name in ("train", "test")] == [[1], [2]]
+        for unclear in config.data["other"], config.data["test"].resolve():
+            with pytest.raises(AnabranchError, match="several sheets"):
+                numbers(unclear, "x")
+        with pytest.raises(TableError, match="another sheet"):
+            read_table(config.data["train"], "y", sheet="later")
+    assert read_table(file, "y", sheet="later")["y"].tolist() == [2]
+    with pytest.raises(TableError, match="lacks the `sheet`"):
+        read_table(file, "y", sheet="earlier")
 
 
 @pytest.mark.parametrize("other", [1.5, "A7"])

@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import functools
 import os
 import pathlib
@@ -24,7 +25,7 @@ from anabranch._tables.narrow_floats import is_narrow
 from anabranch._tables.numeric_column import NumericColumn, Reject
 from anabranch._tables.scored_table import UNLISTED, ScoredTable
 from anabranch._tables.table_format import format_of
-from anabranch._tables.tables import Cells, Stored, Table, reading
+from anabranch._tables.tables import Cells, Stored, Table, TableError, caseless, reading
 from anabranch._tables.time_zones import require_clear_dates
 from anabranch._tables.typed_tables import FrameTable, ParquetTable
 from anabranch._tables.workbook_table import WorkbookTable
@@ -64,8 +65,8 @@ def count_indices(indices: Array, categories: Sequence[str]) -> Array:
     return np.bincount(indices[indices != ABSENT], minlength=len(categories) + 1)
 
 
-def open_table(source: Any, names: Sequence[str]) -> Table:
-    """names: the columns by which the header of a CSV file is recognized"""
+def open_table(source: Any, names: Sequence[str], sheet: str | None = None) -> Table:
+    """names: the columns by which the header of a CSV file is recognized. sheet: of a workbook"""
     if isinstance(source, Table):
         return source
     if not isinstance(source, (str, os.PathLike)):
@@ -73,6 +74,10 @@ def open_table(source: Any, names: Sequence[str]) -> Table:
     path = pathlib.Path(source)
     with reading(path):
         stated = format_of(path)
+        if sheet is not None:
+            if caseless(stated.sheet or sheet) != caseless(sheet):
+                raise TableError("site.yaml states another sheet: read the table without `sheet`")
+            stated = dataclasses.replace(stated, sheet=sheet)
         kind = PARQUET if path.is_dir() else kind_of(path)
         if kind == CSV:
             return CsvTable(path, stated, names)

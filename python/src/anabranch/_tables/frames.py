@@ -51,7 +51,8 @@ def scoring(path: str | os.PathLike[str]) -> Iterator[Reading]:
 
 
 def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), categories: Categories = None,
-               text: Iterable[str] = (), *, categorical_features: Categories = None) -> Any:
+               text: Iterable[str] = (), *, categorical_features: Categories = None,
+               sheet: str | None = None) -> Any:
     """Reads columns of a table, whichever file format, decimal mark and encoding a site uses.
 
     The rules are those of a statistics run, with what the site states in its site.yaml; see docs/tables.md.
@@ -67,6 +68,7 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
         categorical_features: A dict with the values of each categorical column that may also have missing
             and unlisted ones, such as `{"sex": statistics["categories"]["sex"]}`. Each becomes a pandas
             `Categorical` of these values and `"(other)"`, with NaN for a missing value.
+        sheet: The name of the sheet, if the file is a workbook with several and site.yaml states none.
 
     Returns:
         A pandas DataFrame with these columns, in the order of the arguments.
@@ -82,8 +84,8 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
     pandas = optional("pandas", "tables")
     types = {name: _feature_type(pandas, name, values) for name, values in features.items()}
     try:
-        scored = _scored(path, names)
-        scan = Scan(scored.table if scored else open_table(path, names), names, scored)
+        scored = _scored(path, names, sheet)
+        scan = Scan(scored.table if scored else open_table(path, names, sheet), names, scored)
         columns = _columns(scan, names, [
             *(scan.reader(name, None) for name in numeric),
             *(_label_reader(scan, name, listed) for name, listed in category_names(labels).items()),
@@ -104,11 +106,11 @@ def read_table(path: str | os.PathLike[str], numeric: Iterable[str] = (), catego
     return pandas.DataFrame(columns)
 
 
-def _scored(path: Any, names: Sequence[str]) -> ScoredTable | None:
+def _scored(path: Any, names: Sequence[str], sheet: str | None) -> ScoredTable | None:
     reading = _reading.get()
     if not reading or not isinstance(path, (str, os.PathLike)) or os.path.realpath(path) != reading.path:
         return None
-    reading.table = reading.table or ScoredTable(open_table(path, names))
+    reading.table = reading.table or ScoredTable(open_table(path, names, sheet))
     return reading.table
 
 
@@ -162,7 +164,8 @@ def _label_reader(scan: Scan, name: str, categories: Sequence[str]) -> Reader:
             sample = Sample(first_row + row, cells[row])
             raise TableError(
                 f"the column {name!r} has a value that is not among its categories: "
-                "correct or remove the row, or read a feature in categorical_features",
+                "correct or remove the row, map the value with the column's `values` in site.yaml, or read a "
+                "feature in categorical_features",
                 f"{sample.describe(scan.table)}; the categories are {', '.join(categories)[:1000]}")
         return np.where(unlisted, 0, indices)
 

@@ -13,6 +13,7 @@ import numpy as np
 
 from anabranch._base.optional import optional
 from anabranch._tables.file_kinds import SAS, SAS_TRANSPORT, SPSS, SPSS_PORTABLE, STATA
+from anabranch._tables.sas_transport import require_whole
 from anabranch._tables.table_format import TableFormat
 from anabranch._tables.tables import Cells, Printed, Stored, Table, TableError, chunk_rows, number_text
 
@@ -20,7 +21,6 @@ READERS = {STATA: "read_dta", SPSS: "read_sav", SPSS_PORTABLE: "read_por", SAS: 
            SAS_TRANSPORT: "read_xport"}
 # The library reads a compressed file from its start for each block, so a block has several chunks.
 BLOCK_BYTES, BYTES_PER_CELL = 1 << 24, 64
-TRANSPORT_RECORD = 80  # bytes
 OLD_STATA_MISSING = 2.0**333  # up to Stata 5
 
 Formatter = Callable[[float], object]
@@ -67,9 +67,9 @@ class LabeledTable(Table):
     def __init__(self, path: pathlib.Path, stated: TableFormat, kind: str) -> None:
         self._library, self._path, self.kind = optional("pyreadstat", "formats"), path, kind
         self._options = {"encoding": stated.encoding} if stated.encoding and kind != SPSS_PORTABLE else {}
-        if kind == SAS_TRANSPORT and path.stat().st_size % TRANSPORT_RECORD:  # it states no number of rows
-            raise TableError("the SAS transport file is cut off: replace it", str(path))
         self._about = self._read(metadataonly=True)[1]
+        if kind == SAS_TRANSPORT:
+            require_whole(path, sum(self._about.variable_storage_width.values()) or 1)
         self._labels = self._catalog_labels() if kind == SAS else self._about.variable_value_labels
         super().__init__(self._about.column_names, stated)
 

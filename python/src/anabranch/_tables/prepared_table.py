@@ -127,7 +127,7 @@ def _listed(scan: Scan, name: str, values: Sequence[str], is_lenient: bool) -> C
                     similar[caseless(cell)])
             elif caseless(cell) in similar:  # its rows would silently count as others
                 raise TableError(f"the column {name!r} has {similar[caseless(cell)]!r} in another spelling: "
-                                 "list each spelling, or correct the table",
+                                 "list each spelling, or map it with the column's `values` in site.yaml",
                                  Sample(first_row + row, cell).describe(scan.table))
         return np.where(indices == ABSENT, np.nan, indices)
 
@@ -144,7 +144,7 @@ def _require_listed(source: Source, counts: Array) -> None:
             f"the column {source.name!r} has no row with {source.form[int(counts.argmin())][:80]!r}, which "
             "where or derive lists, so this site may write it differently: check the spelling, and list all "
             "values of the column under categories (for an evaluation, in the model's analysis); see "
-            "docs/cohorts.md")
+            "docs/cohorts.md. The site can map its codes with the column's `values` in site.yaml")
 
 
 class PreparedTable(Table):

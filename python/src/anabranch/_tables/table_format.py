@@ -11,6 +11,8 @@ import pathlib
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from anabranch.errors import AnabranchError
+
 # Child processes inherit the formats from here, such as those that a DataLoader spawns.
 VARIABLE = "ANABRANCH_TABLES"
 MAX_INHERITED = 30_000  # characters; Windows allows little more
@@ -69,11 +71,17 @@ def memory_limit() -> int | None:
 
 def format_of(path: pathlib.Path) -> TableFormat:
     """Returns the format of the dataset at this path, or else of the innermost one that contains it."""
+    if str(path) in _declared:  # the sheets of a workbook differ only in how its path is spelled
+        return TableFormat(**_declared[str(path)])
     # A link may lead into a dataset, and a dataset's folder may hold links to files elsewhere.
     for canonical in os.path.abspath, os.path.realpath:
-        formats = {pathlib.Path(canonical(each)): fields for each, fields in _declared.items()}
-        if (own := pathlib.Path(canonical(path))) in formats:
-            return TableFormat(**formats[own])
+        own = [fields for each, fields in _declared.items()
+               if pathlib.Path(canonical(each)) == pathlib.Path(canonical(path))]
+        if len({each.get("sheet") for each in own}) > 1:
+            raise AnabranchError(f"site.yaml describes several sheets of {path}: state the `sheet` of each "
+                                 "dataset, and open a dataset by its path as the site has spelled it")
+        if own:
+            return TableFormat(**own[-1])
     for canonical in os.path.abspath, os.path.realpath:
         formats = {pathlib.Path(canonical(each)): fields for each, fields in _declared.items()}
         for folder in pathlib.Path(canonical(path)).parents:

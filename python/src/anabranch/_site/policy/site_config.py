@@ -19,7 +19,7 @@ from anabranch._protocol.privacy.floor import NOISES
 from anabranch._questions.analyses.definition import DEFAULT_BINS, DEFAULT_DEPTH, PERMISSIONS
 from anabranch._site.policy.permissions import SECTION, Permission, read_permissions
 from anabranch._site.policy.query_keys import snapshot_of, take_queries
-from anabranch._site.policy.table_keys import read_tables
+from anabranch._site.policy.table_keys import read_tables, with_sheets_apart
 from anabranch._tables.sql_snapshot import Query
 from anabranch._training.model.spans import bytes_of
 from anabranch.errors import AnabranchError
@@ -96,6 +96,7 @@ class SiteConfig:
         state, queries = keys.path("state", "site-state"), keys.take_queries()
         data = {key.removeprefix("data."): keys.path(key, "") for key in keys.starting_with("data.")}
         data |= {name: snapshot_of(query, state) for name, query in queries.items()}
+        data = with_sheets_apart(tables := keys.take_all("tables."), data)
         config = SiteConfig(
             file, state, data, max_memory,
             # Two runs would each take the whole budget, or the same GPUs and port.
@@ -111,7 +112,7 @@ class SiteConfig:
             {key.removeprefix("statistics."): keys.many(key, _names)
              for key in keys.starting_with("statistics.")},
             keys.one("privacy.min_cell", _count, "a whole number from 1", None),
-            read_tables(file, keys.take_all("tables."), data), _analyses(file, keys, data),
+            read_tables(file, tables, data), _analyses(file, keys, data),
             {"max_tree_depth": keys.one("privacy.max_tree_depth", _count, WHOLE, DEFAULT_DEPTH),
              "max_tree_bins": keys.one("privacy.max_tree_bins", _count, WHOLE, DEFAULT_BINS),
              "allow_small_tree_cells": keys.flag("privacy.allow_small_tree_cells")},

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import fractions
 import io
+import os
 import pathlib
 import re
 from collections.abc import Mapping
@@ -13,6 +14,7 @@ from typing import Any
 from anabranch._base.yaml_file import Entries
 from anabranch._tables.cells import exact_number
 from anabranch._tables.date_styles import DateStyle
+from anabranch._tables.tables import caseless
 from anabranch._tables.time_zones import zone_named
 from anabranch.errors import AnabranchError
 
@@ -21,6 +23,21 @@ COLUMN_KEYS = "decimal", "missing", "dates", "time_zone", "multiply", "add", "un
 KEYS = ("sheet, encoding, decimal, dates, time_zone, missing, rename.COLUMN and columns.COLUMN, which has "
         f"{', '.join(COLUMN_KEYS)}")
 MAX_NAME = 40  # characters of a unit or a sheet
+
+
+def with_sheets_apart(entries: Entries, data: Mapping[str, pathlib.Path]) -> dict[str, pathlib.Path]:
+    """Spells a workbook's path differently for each of its sheets, as in /data/../data/book.xlsx.
+
+    Apps name a dataset only by its path. A link would do too, but Windows lets few users create one.
+    """
+    chosen = {name: (pathlib.Path(os.path.realpath(path)), caseless(entries[key]))
+              for name, path in data.items() if (key := f"tables.{name}.sheet") in entries}
+    apart = dict(data)
+    for name, (file, sheet) in chosen.items():
+        if (sheets := sorted({each for other, each in chosen.values() if other == file}))[1:]:
+            detour = ["..", file.parent.name] * (1 + sheets.index(sheet))
+            apart[name] = file.parent.joinpath(*detour, file.name)
+    return apart
 
 
 def read_tables(file: pathlib.Path, entries: Entries,
