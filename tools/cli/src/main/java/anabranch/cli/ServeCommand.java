@@ -46,6 +46,8 @@ import picocli.CommandLine.Spec;
       "Host a persistent federation on this machine until Ctrl-C: Kafka, Flink, the"
           + " job and the dashboard.",
       "Writes a federation.yaml if there is no configuration.",
+      "The broker listens on localhost:9092. To move it, change kafka.bootstrap-servers in that"
+          + " file, or pass --set kafka.bootstrap-servers=localhost:PORT.",
       "Resumes after a restart or a crash. See docs/operations.md."
     })
 final class ServeCommand implements Callable<Integer> {
