@@ -33,7 +33,8 @@ TREES = {"kind": "boosting", "objective": "binary:logistic", "outcome": "died", 
 
 def start_site(study, site):
     kinds = ", ".join(f"{kind}: {COLUMNS}" for kind in ("glm", "cox", "kaplan-meier", "boosting"))
-    study.start_site(site, f"  train: rows.csv\nanalyses: {{train: {{{kinds}}}}}\nmax_memory: 200mb\n")
+    study.start_site(site, f"  train: rows.csv\nanalyses: {{train: {{{kinds}}}}}\nmax_memory: 200mb\n"
+                           "privacy.catalog: false\n")  # so that the site itself refuses a column
 
 
 @pytest.fixture(scope="module")

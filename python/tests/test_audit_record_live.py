@@ -21,7 +21,7 @@ def test_the_record_says_who_has_asked_what_and_who_has_seen_each_answer(tmp_pat
         study.invite("east")
         np.savetxt(study.home("east") / "rows.csv", np.random.default_rng(1).uniform(20, 80, (200, 4)),
                    delimiter=",", header="stay,age,größe,hiv", comments="", encoding="utf-8")
-        study.start_site("east", RULES)
+        study.start_site("east", f"{RULES}\nprivacy.catalog: false")  # so that the site itself refuses
         study.invite("alice", "--role=researcher")
         study.invite("victor", "--role=viewer")
         alice, victor = (anabranch.Runs(invitation=study.home(name) / "own.invite")

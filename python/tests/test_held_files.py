@@ -90,6 +90,7 @@ def test_a_standing_site_outlasts_a_held_file_and_then_saves_its_inbox(capsys, m
     mailbox.poll.side_effect = inbox, None, None, KeyboardInterrupt
     folder.keep_inbox.side_effect = held_files.FileInUse("held"), None
     monkeypatch.setattr("anabranch._site.service.OutdatedStudies", mock.MagicMock())
+    monkeypatch.setattr("anabranch._site.service.CatalogWatch", mock.MagicMock())
     with pytest.raises(KeyboardInterrupt):
         _Loop(mock.Mock(), folder, mailbox, mock.MagicMock(), "key", mock.Mock(), mock.MagicMock()).run()
     assert folder.keep_inbox.call_args_list == [mock.call(inbox)] * 2

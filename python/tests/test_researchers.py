@@ -99,7 +99,8 @@ SUBMISSION = {"protocol": PROTOCOL,
 # A 400 is also what a run that does not exist gets.
 READ, OWNER, SUBMITTER, NOBODY = (200, 400, 200), (200, 400, 403), (200, 200, 403), (403, 403, 403)
 ROUTES = [
-    *(("GET", path, (200, 200, 200)) for path in ("/", "/runs", "/runs/overview", "/runs/index", "/state/0")),
+    *(("GET", path, (200, 200, 200)) for path in (
+        "/", "/runs", "/runs/overview", "/runs/columns", "/runs/index", "/state/0")),
     *(("GET", path, READ) for path in (
         "/runs/{}/index", "/runs/{}/metrics", "/runs/{}/result", "/runs/{}/summary", "/run/{}/",
         "/run/{}/state/0", "/run/{}/state/0?site=e%20", "/runs/{}/file/app.tar/0/10",

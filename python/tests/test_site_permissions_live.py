@@ -16,6 +16,7 @@ OTHERS = "  train: rows.csv\nanalyses.train.glm: [age, icu, rare, stay, cost]\n"
 NORTH = """  train: rows.csv
 analyses_need_approval: true
 privacy.min_pooled_cell: 10
+privacy.catalog: false
 permissions:
   sepsis: {researchers: [operator], datasets: [train], columns: [age, icu, rare, stay],
            kinds: [glm, statistics], until: 2999-12-31}

@@ -18,6 +18,7 @@ from test_what_leaves import documented, names
 import anabranch
 from anabranch._apps.folder import AppFolder
 from anabranch._protocol.transport.cluster import Cluster
+from anabranch._researcher import submission
 from anabranch._simulation.app import simulate_app
 
 pytestmark = pytest.mark.full
@@ -198,13 +199,15 @@ def test_an_excluded_site_reads_nothing_and_a_stopped_run_keeps_its_model(study)
     assert not run.folder.exists() and not any(f"{run.federation}." in name for name in topics(study))
 
 
-def test_statistics_scale_a_run_that_an_evaluator_then_validates(study):
+def test_statistics_scale_a_run_that_an_evaluator_then_validates(study, monkeypatch):
     runs, pooled = study.runs, pd.concat(map(frame_of, SITES))
     study.invite("external", "--role=evaluator")
     study.start_site("external",
                      "privacy: {min_rows: 10, min_cell: 1, min_pooled_cell: 1, "
                      "metrics: [heldOutAuc, scoreHistogram]}")
-    private, missing = (runs.submit_statistics("rows", [column]) for column in ("id", "absent"))
+    with monkeypatch.context() as without_catalogs:
+        without_catalogs.setattr(submission, "require_fit", lambda *_: None)
+        private, missing = (runs.submit_statistics("rows", [column]) for column in ("id", "absent"))
     summed = runs.submit_statistics("rows", ["dose"], {"ward": ["Nord", "Süd"]})
     assert re.search(r"(north|mary) \(failed, the column 'absent' is missing\)", study.ended(missing).reason)
     found = runs.statistics(study.ended(summed))

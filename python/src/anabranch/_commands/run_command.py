@@ -16,7 +16,14 @@ from anabranch._base.printable import printable
 from anabranch._commands.app_commands import add_settings
 from anabranch._commands.output import FORMATS, print_rows
 from anabranch._commands.run_progress import follow, say
-from anabranch._commands.run_tables import describe, print_comparison, print_run, print_runs, print_sites
+from anabranch._commands.run_tables import (
+    describe,
+    print_columns,
+    print_comparison,
+    print_run,
+    print_runs,
+    print_sites,
+)
 from anabranch._commands.totals_options import (
     add_columns,
     print_analysis,
@@ -87,7 +94,9 @@ def _parser() -> argparse.ArgumentParser:
                         help="start from the final or best model of this run")
     add(_repeat, "ask a study or another question again on today's tables, and wait for the result")
     add(_list, "list all runs, and whom each waits for", takes_run=False)
-    add(_sites, "list the sites with their connection, release, runs and last error", takes_run=False)
+    sites = add(_sites, "list the sites with their connection, release, runs and last error", takes_run=False)
+    sites.add_argument("--columns", action="store_true",
+                       help="compare the columns that the sites permit instead, and mark mismatches")
     resume = add(_resume, "continue a paused, suspended or refused run")
     resume.add_argument("--without", metavar="NAME", nargs="+", action="extend",
                         help="sites that will not return, separated by commas or spaces")
@@ -205,7 +214,10 @@ def _warn_if_outdated(shown: Sequence[Run]) -> None:
 
 
 def _sites(runs: Runs, given: Given) -> None:
-    print_sites(runs.sites(), given.format)
+    if given.columns:
+        print_columns(runs.columns(), given.format)
+    else:
+        print_sites(runs.sites(), given.format)
 
 
 def _show(runs: Runs, given: Given) -> None:

@@ -4,18 +4,21 @@
 from __future__ import annotations
 
 import dataclasses
+import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
 
 from anabranch._apps.archive import is_app
 from anabranch._apps.folder import EXTRA
 from anabranch._base.printable import printable
+from anabranch._base.tabulation import write_csv
 from anabranch._commands.output import SHORT_HASH, print_json, print_rows, print_table, table_cell
 from anabranch._commands.run_notes import encoding_facts, note_of, state_of
 from anabranch._commands.run_progress import say
 from anabranch._researcher import comparison, provenance, scores
 from anabranch._researcher.run import FETCHERS, OPERATOR, Run
 from anabranch._researcher.scores import with_version
+from anabranch._researcher.sites import description
 lazy from anabranch._questions.totals.exchange import ALLOWED
 lazy from anabranch._researcher.comparison import Row
 
@@ -158,3 +161,20 @@ def _site(site: Row) -> Row:
                    "runs": ", ".join(f"{run} ({state})" for run, state in site["runs"].items()),
                    "awaiting_approval": _text(site["awaiting_approval"]),
                    "last_error": error and f"run {error['run']}{when}: {error['message']}"}
+
+
+def print_columns(rows: Sequence[Row], style: str) -> None:
+    if not rows:
+        say("no site has published a column yet")
+    sites = sorted({site for row in rows for site in [*row["sites"], *row["missing_at"]]})
+    # These are lists, because a site may have the name of another heading.
+    lines = [["dataset", "column", "mismatch", *sites], *(
+        [row["dataset"], row["column"], _text(row["mismatches"]),
+         *(description(row["sites"][site]) if site in row["sites"]
+           else "missing" if site in row["missing_at"] else "not listed" for site in sites)] for row in rows)]
+    if style == "json":
+        print_rows(rows, style)
+    elif style == "csv":
+        write_csv(lines, sys.stdout)
+    elif rows:
+        print_table(lines)

@@ -19,12 +19,13 @@ from anabranch._site import snapshots
 from anabranch._site.policy.permissions import KINDS, Permission
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.policy.site_rules import conflicts
+from anabranch._tables.category_column import code_of
 from anabranch._tables.cells import exact_number
 from anabranch._tables.columns import open_table
 from anabranch._tables.csv_table import CsvTable
 from anabranch._tables.file_kinds import TABLE_SUFFIXES, suffix_of
 from anabranch._tables.labeled_table import LabeledTable
-from anabranch._tables.profile import ColumnProfile, profile
+from anabranch._tables.profile import MAX_CATEGORIES, ColumnProfile, profile
 from anabranch._tables.table_format import declared
 from anabranch._tables.tables import Table, caseless
 from anabranch._tables.typed_tables import ParquetTable, files_in, is_parquet
@@ -220,6 +221,7 @@ def _check_table(report: _Report, table: Table, listed: Sequence[str]) -> None:
         report.fail(text)
     for place, column in shown.items():
         _check_column(report, column, is_used=place in permitted or not listed)
+        _check_categories(report, column, table.rules_of(place).get("categories", ()))
     _check_format(report, table)
 
 
@@ -233,6 +235,17 @@ def _check_column(report: _Report, column: ColumnProfile, is_used: bool) -> None
     for code in column.likely_codes():
         report.warn(f"the column {column.title!r} has {_number(code)}, far from its other values. If that "
                     "stands for a missing value, state it under tables in site.yaml")
+
+
+def _check_categories(report: _Report, column: ColumnProfile, categories: Sequence[str]) -> None:
+    known = set(map(code_of, categories))
+    if not known or column.counts is None and len(known) > MAX_CATEGORIES:
+        return
+    others = [value for value in column.counts or ()
+              if code_of(value) not in known and column.labels.get(code_of(value)) not in known]
+    if others or column.counts is None:
+        report.warn(f"the column {column.title!r} has {', '.join(others) or 'many values'} outside of its "
+                    "categories in site.yaml: add them, or map them under `values`")
 
 
 def _check_format(report: _Report, table: Table) -> None:

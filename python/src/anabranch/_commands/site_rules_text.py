@@ -17,6 +17,9 @@ def rules_of(config: SiteConfig) -> Iterator[str]:
     yield from _cells(config)
     yield ("All metrics may be sent." if metrics is None
            else f"The only metrics that may be sent are {', '.join(metrics) or 'those of the protocol'}.")
+    yield ("The server gets the names, types, units and declared categories of the permitted columns, and "
+           "who may use them (privacy.catalog)." if config.shares_catalog
+           else "The server gets no catalog of the permitted columns.")
     if config.researchers is None:
         yield f"Runs are accepted from every researcher{' who has a permission' * bool(config.permissions)}."
     else:

@@ -56,7 +56,7 @@ lazy from anabranch._researcher.provenance import changed_sites
 lazy from anabranch._researcher.remote import FILES, Remote, remote_of
 lazy from anabranch._researcher.results import result_of
 lazy from anabranch._researcher.sites import FILE as SITES
-lazy from anabranch._researcher.sites import outdated_at, rows_of, sites_of_runs, stored_sites
+lazy from anabranch._researcher.sites import columns_of, outdated_at, rows_of, sites_of_runs, stored_sites
 lazy from anabranch._researcher.submission import App, Submission, Weights
 lazy from anabranch._tables.column_spec import Categories
 
@@ -365,6 +365,21 @@ class Runs:
             warnings.warn("the server is not running, so it is unknown which sites are online",
                           AnabranchWarning, stacklevel=2)
         return stored_sites(self._store, is_current)
+
+    def columns(self) -> builtins.list[dict[str, Any]]:
+        """Returns a row for each column in the sites' catalogs. The server must be running.
+
+        A row has the "dataset" and the "column". Its "sites" has the "type", "unit" and "categories" at each
+        site that offers it, and "missing_at" names the sites that do not. "mismatches" has any of "missing",
+        "type", "unit" and "categories". A researcher gets only the columns that they may use.
+        """
+        catalogs = self._remote.get("columns") if self._remote else Manager(self._store).send("columns")
+        if silent := [site["name"] for site in catalogs["sites"] if not site["datasets"]]:
+            warnings.warn(f"there is no catalog from {', '.join(silent)}", AnabranchWarning, stacklevel=2)
+        for site in (site for site in catalogs["sites"] if site["incomplete"]):
+            warnings.warn(f"{site['name']} has not listed all columns that it permits in "
+                          f"{', '.join(site['incomplete'])}", AnabranchWarning, stacklevel=2)
+        return columns_of(catalogs)
 
     def show(self, run: Run | int | str) -> Run:
         """Returns a run's current state.

@@ -53,3 +53,17 @@ def sites_of_runs(runs: Sequence[Run]) -> list[Document]:
             if site["state"] == "failed":
                 row["last_error"] = {"run": run.id, "at": run.ended_at, "message": site["detail"]}
     return [rows[name] for name in sorted(rows)]
+
+
+def description(cell: Document) -> str:
+    """A column in one site's catalog, as in "number in mg/dl" or "text: F, M"."""
+    return (f"{cell['type'] or 'permitted'}{cell['unit'] and ' in '}{cell['unit']}"
+            f"{': ' * bool(cell['categories'])}{', '.join(cell['categories'])}")
+
+
+def columns_of(catalogs: Document) -> list[Document]:
+    """The rows of `Runs.columns`."""
+    return [{"dataset": row["dataset"], "column": row["column"], "mismatches": row["mismatches"],
+             "sites": {site: {key: cell[key] for key in ("type", "unit", "categories")}
+                       for site, cell in row["sites"].items()},
+             "missing_at": row["missingAt"]} for row in catalogs["columns"]]

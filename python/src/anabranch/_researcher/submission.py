@@ -27,13 +27,14 @@ from anabranch._questions.analyses import own_analysis
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
-from anabranch._questions.studies.definition import Study
+from anabranch._questions.studies.definition import Evaluation, Study
 from anabranch._questions.totals.exchange import (
     MAX_SITES,
     publish_totals,
     settings_of_question,
 )
 from anabranch._questions.totals.query import Query
+from anabranch._researcher.catalog_check import Need, needs_of, require_fit
 from anabranch._researcher.interruption import Interrupted, while_submitting
 from anabranch._researcher.manager import Manager
 from anabranch._researcher.remote import Remote
@@ -129,7 +130,7 @@ class Submission:
         return _Draft(0, answer["sites"], answer["settings"], answer["effective"])
 
     def statistics(self, query: Query, settings: Mapping[str, object]) -> int:
-        members = self._members("statistics", own := settings_of_question(settings))
+        members = self._members("statistics", own := settings_of_question(settings), needs_of(query))
         return self._question("statistics", query.dataset, own, dataclasses.asdict(query), members)
 
     def _question(self, task: str, name: str, settings: Mapping[str, str], data: Document, members: _Members,
@@ -141,15 +142,21 @@ class Submission:
                 publish_totals(where, streams=members.can_stream)
         return run.id
 
-    def _members(self, task: str, settings: Mapping[str, str]) -> _Members:
-        answer = self._manager.send("members", task=task, sites=self._sites, settings=settings,
-                                    protocol=PROTOCOL)
+    def _members(self, task: str, settings: Mapping[str, str], needs: Sequence[Need] = ()) -> _Members:
+        """needs: are checked against the catalogs of the members"""
+        def ask() -> Document:
+            return self._manager.send("members", task=task, sites=self._sites, settings=settings,
+                                      protocol=PROTOCOL)
+
+        if "catalogs" in (answer := ask()):
+            require_fit(needs, answer["catalogs"], lambda: ask()["catalogs"])
         return _Members(answer["sites"], can_stream=not answer["openers"])
 
     def analysis(self, analysis: Analysis | Study, settings: Mapping[str, object], app: App | None) -> int:
         own = {key: value for key, value in (app.settings if app else {}).items() if key.startswith(EXTRA)}
         own |= settings_of_question(settings)
-        members = self._members("analysis", own)
+        # A site may approve an app for columns that it does not list.
+        members = self._members("analysis", own, () if app else needs_of(analysis))
         with generator_of(app.archive if app else None, extra_of(own)) as analyze:
             if analyze and isinstance(analysis, Analysis):  # the operator needs it to run on an empty table
                 next(own_analysis.program(analysis, Rows.empty(analysis), analyze), None)
@@ -163,7 +170,7 @@ class Submission:
         if len(documents.encode(given)) > MAX_INPUT_BYTES:
             raise AnabranchError(f"the trees of run {label} take more than {MAX_INPUT_BYTES >> 10} KiB, "
                                  "the most that a run sends to sites: train fewer or shallower ones")
-        members = self._members("evaluation", own)
+        members = self._members("evaluation", own, needs_of(Evaluation(label, dataset, model.analysis)))
         known = model.analysis.categories.get(SITE, ())
         if model.analysis.has_site and (new := sorted({*members.sites} - {*known})):
             raise AnabranchError(f"the model of run {label} has {SITE}, and no effect for {', '.join(new)}: "

@@ -14,7 +14,7 @@ from anabranch.errors import AnabranchError
 SETTLE_SECONDS = 2
 PATIENCE_SECONDS = 10  # with a file that keeps changing
 _UNDER_PRIVACY = {"protection", "min_cell", "min_pooled_cell", "trees", "shares_provenance", "scheme",
-                  "allows_site_totals"}
+                  "allows_site_totals", "shares_catalog"}
 
 
 def _changed_keys(old: SiteConfig, new: SiteConfig) -> list[str]:

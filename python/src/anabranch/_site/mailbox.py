@@ -40,7 +40,7 @@ class Mailbox:
         self._uids: list[str] = []  # of the runs in the last inbox
         self._has_logged_in = self._is_contested = False
         self._fields: documents.Document | None = None  # of the last report
-        self._sent_at, self._producers = -math.inf, 0
+        self._sent_at, self._catalog_sent_at, self._producers = -math.inf, -math.inf, 0
         self._producer = self._new_producer()
 
     def _new_producer(self) -> Producer:
@@ -134,10 +134,19 @@ class Mailbox:
         interval = CONTESTED_SECONDS if self._is_contested else HEARTBEAT_SECONDS
         is_due = time.monotonic() > self._sent_at + interval
         if self._reader and not len(self._producer) and (fields != self._fields or is_due):
-            value = documents.encode(self._log.permitted(fields))
+            value = documents.encode(self._abridged(self._log.permitted(fields)))
             with contextlib.suppress(KafkaException):  # `poll` reports what is wrong
                 self._producer.produce(self._outbox, value, b"state", on_delivery=self._delivered)
                 self._fields, self._sent_at = fields, time.monotonic()
+
+    def _abridged(self, fields: documents.Document) -> documents.Document:
+        """Between heartbeats, a report has only the id of an unchanged catalog."""
+        catalog = fields.get("catalog")
+        if (catalog and catalog == (self._fields or {}).get("catalog")
+                and time.monotonic() < self._catalog_sent_at + HEARTBEAT_SECONDS):
+            return {**fields, "catalog": {"id": catalog["id"]}}
+        self._catalog_sent_at = time.monotonic() if catalog else -math.inf
+        return fields
 
     def _delivered(self, error: KafkaError | None, message: object) -> None:
         if error:

@@ -21,6 +21,7 @@ from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.wire.features import PROTOCOL
 from anabranch._protocol.wire.signature import Signer
 from anabranch._site import downloads, snapshots, watchdog
+from anabranch._site.catalog import CatalogWatch
 from anabranch._site.config_watch import ConfigWatch
 from anabranch._site.copies import OwnProcess, place_of
 from anabranch._site.gate import FINISHED, RUNNING
@@ -90,9 +91,11 @@ class _Loop:
         self._checked_at = 0.0
         self._problems: dict[str, str] = {}
         self._outdated = OutdatedStudies(folder, lambda: settings.config)
+        self._catalog = CatalogWatch(settings)
 
     def run(self) -> NoReturn:
         self._outdated.start()
+        self._catalog.start()
         while True:
             has_news = self._receive()
             with self._outliving("inbox"):
@@ -116,6 +119,7 @@ class _Loop:
             used[uid] = {**used.get(uid, {}), "restores": restores}
         return {**self._identity, "maxRuns": config.max_runs, "runs": runs,
                 "downloadedBytes": self._downloaded, "provenance": used, "process": self._process.report(),
+                **({"catalog": catalog} if (catalog := self._catalog.current) else {}),
                 **({"outdated": self._outdated.runs} if self._outdated.runs else {})}
 
     @contextlib.contextmanager

@@ -28,10 +28,13 @@ class StatusLog:
     def __init__(self, log: SentLog) -> None:
         self._log = log
         self._logged: Document | None = None
+        self._catalog_id = ""  # of the one that was logged last
         self._unlogged: list[tuple[str, Document]] = []
 
     def permitted(self, report: Document) -> Document:
         """Returns what may be sent. On a full disk, that is a fixed text, which is logged later."""
+        report = dict(report)
+        catalog = report.pop("catalog", None)
         try:
             while self._unlogged:
                 sent_at, self._logged = self._unlogged[0]
@@ -41,6 +44,9 @@ class StatusLog:
                 self._log("status", **report)
             elif report["runs"]:  # an idle site's heartbeats would grow the log for years
                 self._log("status", repeated=True)
+            if catalog and catalog["id"] != self._catalog_id:
+                self._log("catalog", **catalog)
+                self._catalog_id = catalog["id"]
         except AnabranchError as problem:
             detail = cannot_write(os_reason(problem))
             fixed = {**report, "runs": {uid: _fixed(each, detail) for uid, each in report["runs"].items()}}
@@ -49,7 +55,7 @@ class StatusLog:
                 self._unlogged = [*self._unlogged[1 - MAX_UNLOGGED:], (now, fixed)]
             return fixed
         self._logged = report
-        return report
+        return {**report, "catalog": catalog} if catalog else report
 
 
 def _fixed(status: Document, detail: str) -> Document:

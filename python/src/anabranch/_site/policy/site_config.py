@@ -44,6 +44,7 @@ class SiteConfig:
     trees: the limits on boosting, by their keys under privacy
     researchers: the only ones whose runs it accepts; None for all
     shares_provenance: whether the server gets its row count and the digest of its data
+    shares_catalog: whether the server gets the columns that it permits
     permissions: if there are any, every run must fit one of them
     opt_ins: which of "analyses" and "statistics" the file has, even if they are empty
     scheme: the only `protection.scheme` that it accepts; None for both
@@ -70,6 +71,7 @@ class SiteConfig:
     trees: dict[str, int]
     researchers: list[str] | None
     shares_provenance: bool
+    shares_catalog: bool
     permissions: list[Permission]
     opt_ins: list[str]
     analyses_need_approval: bool
@@ -119,6 +121,7 @@ class SiteConfig:
             researchers if keys.starting_with("researchers") else None,
             # Differential privacy hides whether the data has changed.
             keys.flag("privacy.provenance", default=noise is None),
+            keys.flag("privacy.catalog", default=True),
             read_permissions(file, keys.take_section(SECTION), data),
             [section for section in ("analyses", "statistics") if keys.section(section)],
             keys.flag("analyses_need_approval"), keys.one("privacy.min_pooled_cell", _count, WHOLE, None),

@@ -89,6 +89,14 @@ class Use:
                    analysis.preparation)
 
 
+class Grant(NamedTuple):
+    """The columns of a dataset that some kind of question may use. None stands for everybody, or for all."""
+
+    dataset: str
+    researchers: list[str] | None
+    columns: list[str] | None
+
+
 class Consent(NamedTuple):
     """why: the reason that a run shows the site's own sums, as in "it is not masked"; empty if it hides them
 
@@ -180,6 +188,31 @@ def consent_of(config: SiteConfig, use: Use, protection: str, sites: int) -> Con
 def fitting(config: SiteConfig, use: Use, submitter: str | None) -> list[Permission]:
     """The permissions that cover the whole run now, in the order of site.yaml."""
     return [each for each in _of(config, submitter) if _covers(each, use) and not each.has_ended]
+
+
+def grants(config: SiteConfig) -> list[Grant]:
+    """A question that uses a column outside of these is refused. One that does not may be refused too."""
+    if config.privacy["noise"]:
+        return []
+    found = [] if config.permissions else [
+        Grant(dataset, config.researchers, _columns_for(config, dataset, (STATISTICS, *PERMISSIONS), None))
+        for dataset in config.data]
+    for each in (each for each in config.permissions if not each.has_ended):
+        people = [name for name in each.researchers
+                  if config.researchers is None or name in config.researchers]
+        kinds = [kind for kind in each.kinds if kind != TRAINING]
+        found += [Grant(dataset, people, _columns_for(config, dataset, kinds, each.columns))
+                  for dataset in each.datasets]
+    return [each for each in found if each.columns != [] and each.researchers != []]
+
+
+def _columns_for(config: SiteConfig, dataset: str, kinds: Sequence[str], limit: list[str] | None
+                 ) -> list[str] | None:
+    lists = [None if kind == APP else _opt_in(config, kind, dataset)[1] for kind in kinds]
+    if None in lists:
+        return limit
+    names = list(dict.fromkeys(name for each in lists for name in each or ()))
+    return names if limit is None else [name for name in names if not lacking([name], limit)]
 
 
 def conflicts(config: SiteConfig) -> Iterator[str]:

@@ -19,7 +19,7 @@ from anabranch._tables.time_zones import zone_named
 from anabranch.errors import AnabranchError
 
 MARKS = {".": ".", "point": ".", ",": ",", "comma": ","}
-COLUMN_KEYS = "decimal", "missing", "dates", "time_zone", "multiply", "add", "unit", "values"
+COLUMN_KEYS = "decimal", "missing", "dates", "time_zone", "multiply", "add", "unit", "values", "categories"
 KEYS = ("sheet, encoding, decimal, dates, time_zone, missing, rename.COLUMN and columns.COLUMN, which has "
         f"{', '.join(COLUMN_KEYS)}")
 MAX_NAME = 40  # characters of a unit or a sheet
@@ -83,6 +83,10 @@ def _store(fields: dict[str, Any], key: str, value: str | list[str]) -> None:
             raise ValueError("must map values of the file to new ones, as in {m: M, '<0,5': 0.25}. Quote a "
                              "value with a comma, and list those that mean nothing under `missing`")
         fields.setdefault("values", {})[old] = value.strip()
+    elif column and key == "categories":
+        fields[key] = _codes(value)
+        if not (value and all(fields[key]) and len(set(fields[key])) == len(fields[key])):
+            raise ValueError(f"is {value!r}, but must list different values, as in [F, M]")
     elif column and key in ("multiply", "add"):
         fields[key] = _number(value, key == "multiply")
     elif key == ("unit" if column else "sheet"):

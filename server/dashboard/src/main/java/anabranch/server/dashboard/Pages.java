@@ -27,7 +27,7 @@ final class Pages {
   }
 
   static String home() throws IOException {
-    return assemble("runs", RESULTS + " sites.js comparison.js runs.js");
+    return assemble("runs", RESULTS + " sites.js catalog.js comparison.js runs.js");
   }
 
   private static String assemble(String page, String scripts) throws IOException {

@@ -17,7 +17,6 @@ import anabranch.server.runs.store.Problems;
 import anabranch.server.runs.store.Researcher;
 import anabranch.server.runs.store.Run;
 import anabranch.server.runs.store.RunStore;
-import anabranch.server.runs.store.Submission;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import java.io.IOException;
 import java.net.HttpURLConnection;
@@ -58,7 +57,6 @@ public final class ResearcherRoutes {
   private record Route(String method, String path, Right right, Handler handler) {}
 
   private final RunQueue queue;
-  private final RunIntake intake;
   private final RequestLog requests;
   private final ResearcherAccess access;
   private final RunRoutes operator;
@@ -75,7 +73,6 @@ public final class ResearcherRoutes {
       RunRoutes operator,
       Dashboard page) {
     this.queue = queue;
-    this.intake = intake;
     this.requests = audit.requests();
     this.access = new ResearcherAccess(store);
     this.operator = operator;
@@ -89,6 +86,7 @@ public final class ResearcherRoutes {
             // The federation of publish and join belongs to the operator.
             new Route(GET, "/state/\\d+", Right.READ, call -> Map.of()),
             new Route(GET, "/runs/overview", Right.READ, this::overview),
+            new Route(GET, "/runs/columns", Right.READ, this::columns),
             new Route(GET, "/runs/index", Right.READ, this::index),
             new Route(GET, "/runs/" + RUN + "/index", Right.READ, c -> new RunFiles(c.run).index()),
             new Route(GET, "/runs/" + RUN + "/(metrics|result|question)", Right.READ, this::read),
@@ -185,6 +183,10 @@ public final class ResearcherRoutes {
     return operator.overview(call.who::sees, call.who::sees);
   }
 
+  private Object columns(Call call) {
+    return operator.columns(call.who.name(), call.who::sees);
+  }
+
   private Object read(Call call) throws IOException {
     return operator.read(call.request.path().substring("/runs/".length()), call.who.name());
   }
@@ -225,8 +227,7 @@ public final class ResearcherRoutes {
   }
 
   private Object members(Call call) throws IOException, ConfigException {
-    return intake.members(
-        Documents.decode("the request", call.request.body(), Submission.class), call.who);
+    return operator.members(call.request.body(), call.who);
   }
 
   private Object upload(Call call) throws IOException {

@@ -204,7 +204,10 @@ public final class RunRoutes implements RunSource {
     // Packages up to release 0.5 begin with "features", and learn from the refusal that they are
     // too old.
     if (route.equals("members") || route.equals("features")) {
-      return intake.members(Documents.decode("the request", body, Submission.class), null);
+      return members(body, null);
+    }
+    if (route.equals("columns")) {
+      return sites.catalogs();
     }
     if (route.equals("drain") || route.equals("undrain")) {
       return Map.of("busy", queue.drain(route.equals("drain")));
@@ -222,6 +225,25 @@ public final class RunRoutes implements RunSource {
       default -> delete(id, Researcher.OPERATOR);
     }
     return Map.of("id", id);
+  }
+
+  /**
+   * The members that a submission would have, with their catalogs.
+   *
+   * @param researcher null for the operator
+   */
+  public Object members(byte[] body, Researcher researcher) throws IOException, ConfigException {
+    Map<String, List<String>> members =
+        intake.members(Documents.decode("the request", body, Submission.class), researcher);
+    String person = researcher == null ? Researcher.OPERATOR : researcher.name();
+    Map<String, Object> answer = new TreeMap<>(members);
+    answer.put("catalogs", sites.currentCatalogs(person, members.get("sites")));
+    return answer;
+  }
+
+  /** Nobody but the operator learns what a site permits to other people. */
+  public Object columns(String who, Predicate<String> seesSite) {
+    return who.equals(Researcher.OPERATOR) ? sites.catalogs() : sites.catalogs(who, seesSite);
   }
 
   public void delete(int id, String who) throws IOException {
@@ -245,6 +267,9 @@ public final class RunRoutes implements RunSource {
   public Object read(String route, String who) throws IOException {
     if (route.equals("list")) {
       return Map.of("runs", store.all(warning -> {}).stream().map(RunSummaries::full).toList());
+    }
+    if (route.equals("columns")) {
+      return columns(who, site -> true);
     }
     if (route.equals("overview")) {
       return Map.of(

@@ -182,7 +182,7 @@ public final class Mailboxes implements AutoCloseable {
       boolean isOld = record.offset() < endsAtOpening.get(partition);
       seen.put(member, Instant.ofEpochMilli(isOld ? Math.min(record.timestamp(), now) : now));
       // After a restart, an old report counts as new. That gives its site time to reconnect.
-      received.put(member, new Received(report, System.nanoTime()));
+      received.put(member, new Received(report.after(report(member)), System.nanoTime()));
     }
   }
 

@@ -27,6 +27,7 @@ import java.util.Objects;
  * @param outdated the studies whose tables have changed since, each as its id and the start of its
  *     uid
  * @param process null for unmasking servers, and for sites up to release 0.5
+ * @param catalog null while a site has no current one
  */
 @Internal
 public record Outbox(
@@ -41,7 +42,8 @@ public record Outbox(
     @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Long> downloadedBytes,
     @JsonInclude(JsonInclude.Include.NON_EMPTY) Map<String, Provenance> provenance,
     @JsonInclude(JsonInclude.Include.NON_EMPTY) List<String> outdated,
-    @JsonInclude(JsonInclude.Include.NON_NULL) SiteProcesses.Sender process) {
+    @JsonInclude(JsonInclude.Include.NON_NULL) SiteProcesses.Sender process,
+    @JsonInclude(JsonInclude.Include.NON_NULL) Catalog catalog) {
   public static final Outbox EMPTY = new Outbox(null, 0, null, null, 0);
 
   /** A member repeats its report at this interval while it has runs. */
@@ -81,7 +83,27 @@ public record Outbox(
       Map<String, SiteState> runs,
       Map<String, String> deals,
       int protocol) {
-    this(key, maxRuns, runs, deals, protocol, null, null, 0, null, null, null, null);
+    this(key, maxRuns, runs, deals, protocol, null, null, 0, null, null, null, null, null);
+  }
+
+  /** Takes the catalog from the member's previous report if this one only confirms it. */
+  Outbox after(Outbox previous) {
+    return catalog == null
+        ? this
+        : new Outbox(
+            key,
+            maxRuns,
+            runs,
+            deals,
+            protocol,
+            features,
+            release,
+            heartbeatSeconds,
+            downloadedBytes,
+            provenance,
+            outdated,
+            process,
+            catalog.after(previous.catalog));
   }
 
   /**

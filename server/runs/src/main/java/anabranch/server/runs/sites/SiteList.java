@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -21,6 +22,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /**
@@ -97,6 +99,10 @@ public final class SiteList {
   private List<Row> stored;
   private Instant storedAt = Instant.EPOCH;
   private volatile List<Row> rows;
+
+  /** Not stored, since each heartbeat repeats them. */
+  private volatile Map<String, List<Catalog.Table>> catalogs = Map.of();
+
   private volatile String problem = "";
 
   public SiteList(Path file) {
@@ -124,6 +130,34 @@ public final class SiteList {
   public List<String> outdatedAt(Run run) {
     String name = "%d-%.8s".formatted(run.id(), run.definition().uid());
     return rows.stream().filter(row -> row.outdated().contains(name)).map(Row::name).toList();
+  }
+
+  /** All that the sites publish, also those that are offline. */
+  public CatalogComparison catalogs() {
+    return compare(row -> true, table -> true);
+  }
+
+  /** What these sites permit to this person. */
+  public CatalogComparison catalogs(String person, Predicate<String> sites) {
+    return compare(row -> sites.test(row.name()), table -> table.isFor(person));
+  }
+
+  /** The same for a submission. A site that is not heard may have changed its table since. */
+  public CatalogComparison currentCatalogs(String person, Collection<String> sites) {
+    return compare(
+        row -> problem.isEmpty() && row.state().equals("online") && sites.contains(row.name()),
+        table -> table.isFor(person));
+  }
+
+  private CatalogComparison compare(Predicate<Row> sites, Predicate<Catalog.Table> tables) {
+    Map<String, List<Catalog.Table>> chosen = new HashMap<>();
+    for (Row row : rows) {
+      if (sites.test(row) && !row.state().equals("revoked")) {
+        List<Catalog.Table> all = catalogs.getOrDefault(row.name(), List.of());
+        chosen.put(row.name(), all.stream().filter(tables).toList());
+      }
+    }
+    return CatalogComparison.of(chosen);
   }
 
   public boolean has(String site) {
@@ -175,8 +209,13 @@ public final class SiteList {
     Set<String> names = new TreeSet<>(enrolled);
     names.addAll(before.keySet());
     List<Row> next = new ArrayList<>();
+    Map<String, List<Catalog.Table>> published = new HashMap<>();
     for (String name : names) {
       Optional<Heard> heard = reports.apply(name);
+      heard
+          .map(each -> each.report().catalog())
+          .map(Catalog::tables)
+          .ifPresent(tables -> published.put(name, tables));
       Optional<Row> old = Optional.ofNullable(before.get(name));
       // A report expires with its topic's retention.
       String lastSeen =
@@ -209,6 +248,7 @@ public final class SiteList {
                   .or(() -> old.map(Row::outdated))
                   .orElse(null)));
     }
+    catalogs = published;
     rows = List.copyOf(next);
     store(now);
     problem = "";

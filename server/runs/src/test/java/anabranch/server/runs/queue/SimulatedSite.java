@@ -84,6 +84,7 @@ final class SimulatedSite {
             null,
             provenance,
             null,
+            null,
             null);
     heardAt = world.seconds();
   }
