@@ -7,6 +7,8 @@
 # The commands are those of README.md, "Run it on your cluster"; cluster-test runs them.
 #
 # Clients reach the broker and nothing else: they have a network of their own.
+#
+# The profile "study" is separate from all that: a server and three Python sites. See deploy/README.md.
 name: anabranch
 
 # One service builds each image, the first that needs it: topics, model and jobmanager.
@@ -31,6 +33,13 @@ x-client: &client
   depends_on:
     submit:
       condition: service_completed_successfully
+
+x-site: &site
+  image: anabranch/site:0.5.1
+  pull_policy: never
+  profiles: [study]
+  init: true
+  restart: unless-stopped
 
 services:
   broker:
@@ -278,8 +287,64 @@ services:
       timeout: 5s
       retries: 12
 
+  server:
+    image: anabranch/serve:0.5.1
+    pull_policy: never
+    profiles: [study]
+    build:
+      context: .
+      dockerfile: deploy/Dockerfile
+      target: serve
+    # The host's port leads to the dashboard, which requires the token in the server's output.
+    command: [anabranch, serve, --address=server, --listen=0.0.0.0]
+    ports:
+      - "127.0.0.1:8090:8090"
+    networks: [hospital-1, hospital-2, hospital-3]
+    volumes:
+      - server:/home/anabranch
+      - ./deploy/study/study.yaml:/home/anabranch/study.yaml:ro
+    init: true
+    restart: unless-stopped
+    stop_grace_period: 2m
+    healthcheck:
+      test: [CMD, anabranch, run, sites, --columns]
+      interval: 1m
+      start_period: 5m
+      start_interval: 5s
+
+  hospital-1:
+    <<: *site
+    build:
+      context: .
+      dockerfile: deploy/Dockerfile
+      target: site
+    networks: [hospital-1]
+    volumes:
+      - hospital-1:/home/anabranch
+      - ./deploy/study/site.yaml:/home/anabranch/site.yaml:ro
+      - ./deploy/study/hospital-1.csv:/data/train.csv:ro
+
+  hospital-2:
+    <<: *site
+    networks: [hospital-2]
+    volumes:
+      - hospital-2:/home/anabranch
+      - ./deploy/study/site.yaml:/home/anabranch/site.yaml:ro
+      - ./deploy/study/hospital-2.csv:/data/train.csv:ro
+
+  hospital-3:
+    <<: *site
+    networks: [hospital-3]
+    volumes:
+      - hospital-3:/home/anabranch
+      - ./deploy/study/site.yaml:/home/anabranch/site.yaml:ro
+      - ./deploy/study/hospital-3.csv:/data/train.csv:ro
+
 networks:
   clients:
+  hospital-1:
+  hospital-2:
+  hospital-3:
 
 volumes:
   client-1:
@@ -291,3 +356,7 @@ volumes:
   state:
   prometheus:
   grafana:
+  server:
+  hospital-1:
+  hospital-2:
+  hospital-3:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import dataclasses
 import glob
+import os
 import shutil
 import sys
 from pathlib import Path
@@ -17,7 +18,7 @@ DEPENDENCY = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0"
 def pull(reference: str, root: Path) -> Image:
     name, tag = reference.split(":")
     substitutes = {"maven": maven, "eclipse-temurin": temurin, "flink": flink, "apache/kafka": kafka,
-                   "zookeeper": zookeeper}
+                   "zookeeper": zookeeper, "python": python}
     return substitutes[name](Image.empty(root), tag.split("-")[0])
 
 
@@ -42,11 +43,34 @@ def maven(image: Image, _version: str) -> Image:
     image.add_user("builder", 1000, "/root")
     image.chown("builder", image.mkdir("/root"))
     shutil.copytree(home_of("mvn"), image.path("/opt/maven"))
+    (image.mkdir("/usr/share") / "maven").symlink_to(home_of("mvn"))
+    link_java(image)
     return dataclasses.replace(image, user="builder", owner="builder",
                                environment={"PATH": f"/opt/maven/bin:{home_of('java')}/bin:/usr/bin"})
 
 
+def link_java(image: Image) -> None:
+    """Where the public images have it, and other stages copy it from."""
+    (image.mkdir("/opt/java") / "openjdk").symlink_to(home_of("java"))
+
+
+def python(image: Image, version: str) -> Image:
+    """All images share this machine's /usr, so its apt-get only checks that the packages are there."""
+    assert version == f"{sys.version_info.major}.{sys.version_info.minor}", f"this is not Python {version}"
+    home = Path(sys.base_prefix).resolve()
+    if not home.is_relative_to("/usr"):
+        shutil.copytree(home, image.path(str(home)), symlinks=True)
+    image.script("/opt/bin/apt-get",
+                 'for word in "${@:2}"; do [[ $word = -* ]] || dpkg-query -W "$word"; done')
+    shutil.copy("/var/lib/dpkg/status", image.mkdir("/var/lib/dpkg"))
+    (image.mkdir("/opt/bin") / "python").symlink_to(Path(sys.executable).resolve())
+    # Which index pip uses, and whose certificates it trusts.
+    pip = {name: value for name, value in os.environ.items() if name in ("PIP_INDEX_URL", "PIP_CERT")}
+    return dataclasses.replace(image, environment={"PATH": "/opt/bin:/usr/sbin:/usr/bin", **pip})
+
+
 def temurin(image: Image, _version: str) -> Image:
+    link_java(image)
     image.add_user("ubuntu", 1000, "/home/ubuntu")
     return dataclasses.replace(image, environment={"PATH": f"{home_of('java')}/bin:/usr/sbin:/usr/bin"})
 

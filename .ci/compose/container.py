@@ -24,6 +24,7 @@ class Image:
     owner: str = "root"  # of what COPY and WORKDIR create
     workdir: str = "/"
     entrypoint: Sequence[str] = ()
+    default_command: Sequence[str] = ()
     environment: Mapping[str, str] = dataclasses.field(default_factory=dict)
 
     @classmethod
@@ -71,13 +72,24 @@ class Image:
         uid, _ = self.account(user)
         run("chown", "-R", f"{uid}:{uid}", *paths)
 
+    @property
+    def variables(self) -> dict[str, str]:
+        return {"PATH": "/usr/sbin:/usr/bin", "HOME": self.account(self.user)[1], "LANG": "C.UTF-8",
+                **self.environment}
+
     def command(self, arguments: Sequence[str], mounts: Mapping[str, Path]) -> list[str]:
-        """A command line that runs the arguments as the image's user. Killing it ends all their processes."""
-        uid, home = self.account(self.user)
-        variables = {"PATH": "/usr/sbin:/usr/bin", "HOME": home, "LANG": "C.UTF-8", **self.environment}
-        binds = [word for inside, folder in mounts.items() for word in ("--bind", str(folder), inside)]
+        """A command line that runs the arguments in this image. Killing it ends all their processes.
+
+        mounts: by their path inside. It ends with `:ro` for one that is read-only
+        """
+        binds = [word for inside, source in mounts.items() for word in (
+            "--ro-bind" if inside.endswith(":ro") else "--bind", str(source), inside.removesuffix(":ro"))]
         return ["bwrap", "--bind", str(self.root), "/", "--ro-bind", "/usr", "/usr", "--dev", "/dev",
                 "--proc", "/proc", "--ro-bind", "/sys", "/sys", *binds, "--unshare-pid", "--die-with-parent",
-                "--unshare-uts", "--hostname", self.root.name, "--chdir", self.workdir,
-                "/usr/bin/setpriv", "--reuid", uid, "--regid", uid, "--clear-groups",
-                "/usr/bin/env", "-i", *(f"{name}={value}" for name, value in variables.items()), *arguments]
+                "--unshare-uts", "--hostname", self.root.name, *self.as_user(arguments)]
+
+    def as_user(self, arguments: Sequence[str]) -> list[str]:
+        uid, _ = self.account(self.user)
+        variables = [f"{name}={value}" for name, value in self.variables.items()]
+        return ["/usr/bin/setpriv", "--reuid", uid, "--regid", uid, "--clear-groups", "/usr/bin/env", "-i",
+                "-C", self.workdir, *variables, *arguments]

@@ -2,10 +2,12 @@
 """Replays the instructions of a Dockerfile. One that it does not know is an error."""
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
 import subprocess
+from collections.abc import Collection
 from pathlib import Path
 
 from base_images import pull
@@ -28,11 +30,23 @@ def build_context(repository: Path, root: Path) -> Image:
     return Image(root)
 
 
-def build(dockerfile: Path, context: Image, folder: Path, cache: Path) -> dict[str, Image]:
-    """Builds all stages in the folder, and returns them by name."""
-    stages: dict[str, Image] = {}
+def instructions(dockerfile: Path, targets: Collection[str]) -> list[str]:
+    """As BuildKit does, it leaves out the stages that the targets do not need."""
     text = re.sub(r"(?m)^#.*\n|\\\n", "", dockerfile.read_text())
-    for line in filter(None, text.splitlines()):
+    needed, lines = set(targets), list[str]()
+    for stage in reversed(re.split(r"(?m)^(?=FROM )", text)[1:]):
+        _, base, _, name = stage.split()[:4]
+        if name in needed:
+            needed |= {base, *re.findall(r"from=([\w-]+)", stage)}
+            lines[:0] = filter(None, stage.splitlines())
+    return lines
+
+
+def build(dockerfile: Path, targets: Collection[str], context: Image, folder: Path, cache: Path
+          ) -> dict[str, Image]:
+    """Builds stages in the folder, and returns them by name."""
+    stages: dict[str, Image] = {}
+    for line in instructions(dockerfile, targets):
         print(line, flush=True)
         instruction, rest = line.split(maxsplit=1)
         options = {}
@@ -45,8 +59,15 @@ def build(dockerfile: Path, context: Image, folder: Path, cache: Path) -> dict[s
             case "USER", [user]:
                 image.user = user
             case "WORKDIR", [workdir]:
-                image.chown(image.owner, image.mkdir(workdir))
+                if not image.path(workdir).exists():
+                    image.chown(image.owner, image.mkdir(workdir))
                 image.workdir = workdir
+            case "ENV", pairs:
+                path = image.variables["PATH"]
+                image.environment = {**image.environment,
+                                     **dict(pair.replace("$PATH", path).split("=") for pair in pairs)}
+            case "CMD", _:
+                image.default_command = json.loads(rest)
             case "COPY", [*sources, target]:
                 origin = stages[options.pop("from")] if "from" in options else context
                 owner, mode = options.pop("chown", image.owner), options.pop("chmod", None)
@@ -54,9 +75,14 @@ def build(dockerfile: Path, context: Image, folder: Path, cache: Path) -> dict[s
                     _copy(origin.root, source, image, target, owner, mode)
             case "RUN", _:
                 mounts = {}
-                if mount := options.pop("mount", None):
-                    mounts[mount.removeprefix("type=cache,target=")] = cache
-                    image.chown(image.user, cache)
+                match dict(pair.split("=") for pair in options.pop("mount", "type=").split(",")):
+                    case {"type": "cache", "target": target}:
+                        mounts[target] = cache
+                        image.chown(image.user, cache)
+                    case {"type": "bind", "from": stage, "source": source, "target": target}:
+                        mounts[f"{target}:ro"] = stages[stage].path(source)
+                    case {"type": other} if other:
+                        raise ValueError(f"{dockerfile}: cannot replay the mount in {line}")
                 run(*image.command(["sh", "-c", rest], mounts))
             case _:
                 raise ValueError(f"{dockerfile}: cannot replay {line}")

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Builds and runs docker-compose.yml without a container engine: replay.py LOG_FOLDER
+"""Builds and runs docker-compose.yml without a container engine: replay.py LOG_FOLDER [PART...]
 
-It needs Debian or Ubuntu with JDK 25 and 17, Maven, bubblewrap, iproute2 and wget. Root is needed to create
-namespaces and change users; Maven and the services run as ordinary users. deploy/README.md says what this
-leaves untested.
+The parts are `default` for the services without a profile, the profile `study`, and `unit` for the systemd
+unit. It needs Debian or Ubuntu with JDK 25 and 17, Maven, bubblewrap, iproute2, systemd and wget. Root is
+needed to create namespaces and change users; the services run as ordinary users. deploy/README.md says what
+this leaves untested.
 """
 from __future__ import annotations
 
@@ -12,19 +13,22 @@ import dataclasses
 import json
 import os
 import re
+import signal
 import sys
 import tempfile
 from pathlib import Path
 from typing import Any
 
+import study
+import unit
 import yaml
 from base_images import pull
 from container import Image
 from dockerfile import build, build_context
-from services import Project
+from services import REPOSITORY, Project
 
-REPOSITORY = Path(__file__).resolve().parents[2]
 MONITORING = "prometheus", "grafana"
+PARTS = "unit", "study", "default"
 
 
 def images_of(services: dict[str, Any], folder: Path) -> dict[str, Image]:
@@ -34,7 +38,8 @@ def images_of(services: dict[str, Any], folder: Path) -> dict[str, Image]:
     images = {name: pull(name, folder / f"public{number}") for number, name in enumerate(public)}
     cache = REPOSITORY / "target" / "compose-cache"
     cache.mkdir(parents=True, exist_ok=True)
-    stages = build(context / dockerfile, build_context(context, folder / "context"), folder, cache)
+    targets = [each["target"] for each in builds.values()]
+    stages = build(context / dockerfile, targets, build_context(context, folder / "context"), folder, cache)
     return images | {name: stages[each["target"]] for name, each in builds.items()}
 
 
@@ -70,15 +75,26 @@ def check(project: Project) -> None:
     print(f"{len(completed)} rounds completed")
 
 
-def main() -> None:
-    if len(sys.argv) != 2 or os.geteuid() != 0:
-        raise SystemExit(__doc__)
-    os.umask(0o022)
+def replay(profile: str, logs: Path) -> None:
     services = yaml.safe_load((REPOSITORY / "docker-compose.yml").read_text())["services"]
-    services = {name: service for name, service in services.items() if name not in MONITORING}
+    services = {name: service for name, service in services.items()
+                if name not in MONITORING and profile in service.get("profiles", ["default"])}
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="compose-")))
-        check(Project(services, images_of(services, folder), folder, Path(sys.argv[1]), stack))
+        project = Project(services, images_of(services, folder), folder, logs, stack)
+        {"default": check, "study": study.check}[profile](project)
+
+
+def main() -> None:
+    if len(sys.argv) < 2 or not set(sys.argv[2:]) <= set(PARTS) or os.geteuid() != 0:
+        raise SystemExit(__doc__)
+    os.umask(0o022)
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that the namespaces are removed
+    for part in sys.argv[2:] or PARTS:
+        if part == "unit":
+            unit.check()
+        else:
+            replay(part, Path(sys.argv[1]))
 
 
 if __name__ == "__main__":

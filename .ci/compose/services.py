@@ -16,7 +16,8 @@ from container import Image, run
 
 PATIENCE = 900
 KEYS = {"image", "pull_policy", "build", "command", "environment", "networks", "volumes", "depends_on",
-        "healthcheck", "deploy", "ports", "restart"}
+        "healthcheck", "deploy", "ports", "restart", "profiles", "init", "stop_grace_period"}
+REPOSITORY = Path(__file__).resolve().parents[2]
 
 
 @dataclasses.dataclass
@@ -31,8 +32,28 @@ class Container:
     def command(self, arguments: Sequence[str]) -> list[str]:
         return ["ip", "netns", "exec", self.namespace, *self.image.command(arguments, self.mounts)]
 
-    def execute(self, *arguments: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(self.command(arguments), capture_output=True, text=True, timeout=PATIENCE)
+    def execute(self, *arguments: str, text: str = "") -> subprocess.CompletedProcess[str]:
+        """Like `docker compose run`, it does not see the service's processes. text: its standard input"""
+        return subprocess.run(self.command(arguments), input=text, capture_output=True, text=True,
+                              timeout=PATIENCE)
+
+    def enter(self, *arguments: str) -> subprocess.CompletedProcess[str]:
+        """Like `docker compose exec`."""
+        return subprocess.run(self._inside(arguments), capture_output=True, text=True, timeout=PATIENCE)
+
+    def enter_in_background(self, *arguments: str) -> subprocess.Popen[bytes]:
+        return subprocess.Popen(self._inside(arguments), stdout=subprocess.DEVNULL)
+
+    def _inside(self, arguments: Sequence[str]) -> list[str]:
+        [first] = self.children()
+        return ["nsenter", "--target", first, "--mount", "--pid", "--uts", "--net", "--root",
+                *self.image.as_user(arguments)]
+
+    def children(self) -> list[str]:
+        """The id of its first process, once bubblewrap has started that."""
+        if not (self.process and self.is_running()):
+            return []
+        return Path(f"/proc/{self.process.pid}/task/{self.process.pid}/children").read_text().split()
 
     def is_running(self) -> bool:
         return self.process is not None and self.process.poll() is None
@@ -68,21 +89,25 @@ class Project:
     def containers(self, service: str) -> list[Container]:
         return [each for each in self._containers if each.service == service]
 
-    def up(self) -> None:
-        """Starts the containers that are not running, each when its dependencies are ready."""
-        needs = {name: service.get("depends_on", {}) for name, service in self._services.items()}
+    def up(self, *names: str) -> None:
+        """Starts the containers that are not running, each when its dependencies are ready.
+
+        names: services without dependencies. The default is all services
+        """
+        needs = {name: self._services[name].get("depends_on", {}) for name in names or self._services}
         for name in graphlib.TopologicalSorter(needs).static_order():
             for other, dependency in needs[name].items():
-                self._await_service(other, dependency["condition"])
+                self.await_service(other, dependency["condition"])
             for each in self.containers(name):
                 if not each.is_running():
                     print("starting", name, flush=True)
-                    command = each.command([*each.image.entrypoint, *self._services[name].get("command", ())])
+                    arguments = self._services[name].get("command", each.image.default_command)
+                    command = each.command([*each.image.entrypoint, *arguments])
                     with self._log(each).open("ab") as log:
                         each.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log,
                                                         stderr=log)
 
-    def wait(self, what: str, condition: Callable[[], bool]) -> None:
+    def wait(self, what: str, condition: Callable[[], object]) -> None:
         deadline = time.monotonic() + PATIENCE
         while True:
             done = condition()
@@ -95,10 +120,11 @@ class Project:
                 raise TimeoutError(f"waited {PATIENCE} s for {what}: see {self._logs}")
             time.sleep(5)
 
-    def _await_service(self, name: str, condition: str) -> None:
+    def await_service(self, name: str, condition: str) -> None:
         def is_healthy(container: Container) -> bool:
             form, *test = self._services[name]["healthcheck"]["test"]
-            return container.execute(*{"CMD": [], "CMD-SHELL": ["sh", "-c"]}[form], *test).returncode == 0
+            shell = {"CMD": [], "CMD-SHELL": ["sh", "-c"]}[form]
+            return bool(container.children()) and container.enter(*shell, *test).returncode == 0
 
         def has_ended(container: Container) -> bool:
             return not container.is_running()
@@ -116,9 +142,10 @@ class Project:
         image.environment = {**image.environment, **service.get("environment", {})}
         mounts = {}
         for volume in service.get("volumes", ()):
-            source, inside = volume.split(":")
-            mounts[inside] = self._folder / f"volume-{source}"
-            if not mounts[inside].exists():
+            source, inside = volume.split(":", 1)
+            is_bound = source.startswith("./")
+            mounts[inside] = REPOSITORY / source if is_bound else self._folder / f"volume-{source}"
+            if not is_bound and not mounts[inside].exists():
                 # A new volume takes its owner and files from the image, or else belongs to root.
                 run("cp", "-a", image.mkdir(inside), mounts[inside])
         namespace = self._namespace(image.root.name)

@@ -15,6 +15,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -30,11 +31,16 @@ class ComposeFileTest {
 
   private static final ObjectMapper JSON = new ObjectMapper();
   private static Schema specification;
+  private static Map<?, ?> all;
+
+  /** Those without a profile. */
   private static Map<?, ?> services;
 
   @BeforeAll
   static void read() throws IOException {
-    services = part(DocumentedCommands.compose(), "services");
+    all = part(DocumentedCommands.compose(), "services");
+    services = new HashMap<>(all);
+    services.keySet().removeIf(name -> part(all, name).containsKey("profiles"));
     // The schema's own name is relative.
     specification =
         SchemaRegistry.withDefaultDialect(SpecificationVersion.DRAFT_2020_12)
@@ -106,15 +112,15 @@ class ComposeFileTest {
 
   @Test
   void everyServerReturnsAfterACrashOrAReboot() {
-    assertThat(services.keySet().stream().map(Object::toString))
+    assertThat(all.keySet().stream().map(Object::toString))
         .filteredOn(name -> !name.matches("topics|model|submit|client-\\d+"))
         .contains("broker")
-        .allMatch(name -> "unless-stopped".equals(part(services, name).get("restart")));
+        .allMatch(name -> "unless-stopped".equals(part(all, name).get("restart")));
   }
 
   @Test
   void portsAreOpenToThisMachineAlone() {
-    services.forEach((name, service) ->
+    all.forEach((name, service) ->
         assertThat(words((Map<?, ?>) service, "ports"))
             .as("ports of %s", name)
             .allMatch(port -> port.startsWith("127.0.0.1:")));
@@ -132,7 +138,7 @@ class ComposeFileTest {
 
   @Test
   void everyImageIsPinned() {
-    services.forEach((name, service) ->
+    all.forEach((name, service) ->
         assertThat(((Map<?, ?>) service).get("image").toString())
             .as("image of %s", name)
             .matches(".+:v?\\d+\\.\\d+\\.\\d+"));

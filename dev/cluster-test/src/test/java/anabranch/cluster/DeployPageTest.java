@@ -47,7 +47,9 @@ class DeployPageTest {
       known.add(script.get(0) + "\" " + script.get(1));
     }
 
-    for (List<String> command : DocumentedCommands.in(page)) {
+    // The replay of the Compose file reads and runs the commands of this section.
+    String others = page.replaceFirst("(?s)\n## A study in containers.*?(?=\n## )", "");
+    for (List<String> command : DocumentedCommands.in(others)) {
       if (command.subList(0, 2).equals(List.of("docker", "compose"))) {
         assertThat(command.get(2)).isIn("up", "ps", "logs", "down");
         assertThat(command.subList(3, command.size()))
