@@ -29,6 +29,7 @@ CONFIG = """\
   train: rows.csv
   test: test.csv
 analyses_need_approval: true
+privacy.catalog: false  # so that the site itself refuses a column
 permissions:
   study: {researchers: [operator], datasets: [train, test], until: 2999-01-01,
           columns: [age, creatinine, treated, died], kinds: [statistics, table1, glm, evaluation]}

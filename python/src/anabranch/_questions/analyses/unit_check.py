@@ -116,5 +116,6 @@ def require_as_fitted(source: Any, analysis: Analysis, rows: Rows, profiles: Map
                  if comparison.is_far(name, units.Profile(*profiles.get(name, ())))]:
         raise ShareableError(
             f"{units.quoted(found)} {'seem' if found[1:] else 'seems'} to have another unit at this site "
-            "than where the model was fitted: convert the site's table. If the sites really differ so much, "
-            f"fit the model again with differs_by_site: [{', '.join(found[:units.MAX_NAMES])}]")
+            "than where the model was fitted: convert it with `multiply` and `add` in site.yaml. If the "
+            "sites really differ so much, fit the model again with "
+            f"differs_by_site: [{', '.join(found[:units.MAX_NAMES])}]")
