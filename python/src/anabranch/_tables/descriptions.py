@@ -38,7 +38,7 @@ def describe(path: pathlib.Path, names: Sequence[str], is_whole: bool, fewest: i
     """
     table = open_table(path, names)
     lists_all = is_whole and len(table.titles) <= MAX_COLUMNS
-    spellings = collections.defaultdict(list)
+    spellings: dict[str, list[int]] = collections.defaultdict(list)
     for place, title in enumerate(table.titles):
         spellings[caseless(title)].append(place)
     # A name that fits two columns is left to the run, which explains that.
@@ -125,7 +125,8 @@ class _TypeCounts:
 
 def main() -> None:
     """Answers a request on standard input. A table that cannot be read is left out."""
-    request, described = json.load(sys.stdin), {}
+    request = json.load(sys.stdin)
+    described: Document = {}
     declare(request["formats"], request["maxMemory"])
     for name, (path, names, is_whole) in request["datasets"].items():
         with contextlib.suppress(AnabranchError, OSError):
