@@ -62,6 +62,26 @@ def test_other_families_get_the_mean_of_the_sites_scores(family, outcome, tolera
 
 
 @pytest.mark.full
+@pytest.mark.parametrize("seed", range(4))
+def test_the_error_is_bounded_at_sites_with_other_patients_and_effects(seed):
+    random = np.random.default_rng(seed)
+    sites = tables(seed, {f"site {index}": int(np.exp(random.uniform(4, 7.5))) for index in range(3 + seed)})
+    for own in sites.values():
+        own["lab"] = np.exp(0.5 * own["lab"]) + random.normal(0, 0.3)
+        risk = random.normal(-1.5, 0.5) + own[TERMS] @ ([-0.5, 0.01, 0.8] * random.normal(1, 0.3, 3))
+        own["died"] = 1 * (random.logistic(size=len(own)) < risk)
+    logits, died = left_out(rows := pooled(sites)), rows["died"].to_numpy()
+    slope = sm.Logit(died, sm.add_constant(logits)).fit(disp=0).params[1]
+    intercept = sm.GLM(died, np.ones(len(died)), sm.families.Binomial(), offset=logits).fit().params[0]
+
+    found = studied(sites, study())["check"].iloc[0]
+
+    for name, exact in {"pooled AUC": metrics.roc_auc_score(died, logits), "calibration slope": slope,
+                        "calibration intercept": intercept}.items():
+        assert abs(found[name] - exact) < (found[f"{name} 95% high"] - found[name]) / 1.96 / 2, name
+
+
+@pytest.mark.full
 def test_there_is_no_score_if_a_site_changes_the_slopes_too_much():
     sites = tables(3)
     sites["university"]["lab"] *= -1
