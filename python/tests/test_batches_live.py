@@ -59,7 +59,9 @@ class Study(Consortium):
         (self.home("operator") / f"{name}.invite").rename(self.home(name) / "own.invite")
 
     def submit(self, sites, size, rounds):
-        app = write_app(self.folder / "app", APP, f"training.extra.size: {size}\nround.limit: {rounds}\n")
+        # Compressed, these updates would be too small for a fault or a limit to meet them.
+        settings = f"training.extra.size: {size}\nround.limit: {rounds}\nencoding.lossless: never\n"
+        app = write_app(self.folder / "app", APP, settings)
         run = self.runs.submit(app, sites=sites)
         for site in sites:
             self.command(site, "site", "approve", run.code)
