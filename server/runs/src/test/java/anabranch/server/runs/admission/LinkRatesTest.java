@@ -61,8 +61,8 @@ class LinkRatesTest {
     return """
     {"federation":"f","incarnation":1,"round":1,"stage":1,"outcome":"COMPLETED","modelVersion":1,\
     "note":"","cohort":{"eligible":2,"quorum":2,"clientIds":["east","west"],"answering":0},\
-    "timing":{"openedAt":"2027-01-01T08:00:00Z","firstUpdateAt":"2027-01-01T08:00:10Z",\
-    "closedAt":"2027-01-01T08:00:12Z"},"metrics":{},\
+    "timing":{"openedAt":"2027-01-01T08:00:00.000Z","firstUpdateAt":"2027-01-01T08:00:10.000Z",\
+    "closedAt":"2027-01-01T08:00:12.000Z"},"metrics":{},\
     "traffic":{"recordBytes":1,"payloadBytes":1,"denseBytes":1},\
     "contributions":[{"clientId":"%s","staleness":0,"weight":1,"scale":1,"bufferScale":1,\
     "trainedBlocks":[],"payloadBytes":%d,"metrics":{%s}}],"ledger":%4$s,"total":%4$s}
