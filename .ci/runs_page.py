@@ -178,7 +178,7 @@ def check_phases(page, address, study):
     expect(page.locator("#waiting li > *")).to_have_text(
         [re.compile("^Run 21: "), "suspended: it cannot continue without these sites",
          "northfailed, KeyError", re.compile("^The submitter should check"),
-         re.compile("^Run 20: "), f"refused: north ({cause})", "", f"Merge {MARKUP}."])
+         re.compile("^Run 20: "), f"north ({cause})", "", f"Merge {MARKUP}."])
     if sys.argv[1:]:
         page.screenshot(path=pathlib.Path(sys.argv[1]).with_stem("phases"), full_page=True)
     page.goto(address.replace("#", "run/20/#"))

@@ -31,6 +31,7 @@ function urgency(run) {
 
 function causeOf(run) {
   if (run.round?.waiting && !run.problem) return openRoundOf(run);
+  if (stateOf(run) === "refused") return run.reason;
   const repeatsSites = obstacles(run).length && WITHOUT_SITES.has(run.reasonCode);
   return [stateOf(run), run.problem || (repeatsSites ? WITHOUT_SITES.get(run.reasonCode) : run.reason)].filter(Boolean).join(": ");
 }

@@ -41,7 +41,7 @@ record Attendance(Run run) {
         : new Reason(
             Reason.Code.AWAITING_SITES,
             text,
-            Optional.ofNullable(ifRevoked()).orElseGet(this::ifUnconsented));
+            Optional.ofNullable(ifRevoked()).orElseGet(() -> joined(ifUnconsented(), ifAbsent())));
   }
 
   /** Empty unless so many sites have failed, refused or been revoked that waiting cannot help. */
@@ -54,8 +54,8 @@ record Attendance(Run run) {
     if (refusing.size() <= spare()) {
       return new Reason(
           Reason.Code.SITES_LOST,
-          "too few sites are left: " + describe(lost, sites()),
-          ifRevoked());
+          "it cannot continue without " + describe(lost, sites()),
+          Optional.ofNullable(ifRevoked()).orElseGet(() -> afterFailure(lost)));
     }
     String remedies =
         refusing.stream()
@@ -83,21 +83,63 @@ record Attendance(Run run) {
             .formatted(list(asked, site -> ""));
   }
 
+  /** Null if every site is online. */
+  private String ifAbsent() {
+    List<String> absent =
+        run.current().sites().stream()
+            .filter(site -> sites().containsKey(site) && sites().get(site).isAbsent())
+            .toList();
+    if (absent.isEmpty()) {
+      return null;
+    }
+    String start =
+        "ask %s to start 'anabranch site' or to check its connection, and the run continues by itself"
+            .formatted(list(absent, site -> ""));
+    return canContinueWithout(absent) && absent.size() <= MAX_NAMES
+        ? "%s, or go on with 'anabranch run resume %d --without %s'"
+            .formatted(start, run.id(), String.join(",", absent))
+        : start;
+  }
+
+  /**
+   * The first failure can suspend the run before the other sites report the same one, so a single
+   * failure may be the submitter's too.
+   */
+  private String afterFailure(List<String> lost) {
+    String check =
+        "the submitter should check "
+            + (run.trains() ? "the app and its settings" : "the question, such as its names");
+    boolean isAlike =
+        lost.size() > 1
+            && lost.containsAll(run.current().sites())
+            && lost.stream().map(site -> sites().get(site).detail()).distinct().count() == 1;
+    return isAlike
+        ? "all sites have the same error, so %s, and submit the run again".formatted(check)
+        : "%s; if there is no mistake, ask %s to correct the error"
+            .formatted(check, list(lost, site -> ""));
+  }
+
   /** Null if no site is revoked. Resuming alone would only wait for them. */
   private String ifRevoked() {
     List<String> revoked = run.sitesIn(Kind.REVOKED);
     if (revoked.isEmpty()) {
       return null;
     }
-    RunDefinition rest = run.current().without(revoked);
-    // Once a sum has begun, a second one without a site could reveal that site's values.
-    boolean canContinue =
-        rest.sites().size() >= rest.fewestSites()
-            && (run.trains() || run.status().startedAt() == null);
-    return canContinue
+    return canContinueWithout(revoked)
         ? "add '--without %s' to 'anabranch run resume %d', or submit another run"
             .formatted(String.join(",", revoked), run.id())
         : "submit another run without " + String.join(", ", revoked);
+  }
+
+  /** Once a sum has begun, a second one without a site could reveal that site's values. */
+  private boolean canContinueWithout(List<String> absent) {
+    RunDefinition current = run.current();
+    return current.sites().size() - absent.size() >= current.fewestSites()
+        && (run.trains() || run.status().startedAt() == null);
+  }
+
+  private static String joined(String first, String second) {
+    return first == null ? second : second == null ? first : first + "; " + second;
   }
 
   private Map<String, SiteState> sites() {

@@ -48,7 +48,10 @@ public record Member(
     if (reported == null) {
       // A site's last report may have expired, but it may still need the final model.
       boolean hasExpired = isSite && report == Outbox.EMPTY && run.status().startedAt() != null;
-      return SiteState.of(hasExpired ? Kind.OFFLINE : Kind.UNANSWERED);
+      if (hasExpired) {
+        return SiteState.of(Kind.OFFLINE);
+      }
+      return isOnline ? SiteState.of(Kind.UNANSWERED) : SiteState.absent(report != Outbox.EMPTY);
     }
     if (isSite && !hasEnrolledKey) {
       return SiteState.of(

@@ -54,6 +54,8 @@ public record SiteState(
   public static final SiteState RUNS_TWICE =
       new SiteState(Kind.WAITING.word, "it runs twice", null, "runs-twice");
 
+  private static final String ABSENT = "absent";
+
   public SiteState {
     state = printable(state);
     detail = printable(detail);
@@ -77,6 +79,12 @@ public record SiteState(
     return new SiteState(kind.word, detail, null, null);
   }
 
+  /** A member that cannot have seen the run. */
+  public static SiteState absent(boolean hasConnected) {
+    String why = hasConnected ? "it is offline" : "it has not connected";
+    return new SiteState(Kind.UNANSWERED.word, why, null, ABSENT);
+  }
+
   /** Shortens a member's text, and replaces its control characters. */
   public static String printable(String text) {
     if (text == null) {
@@ -93,6 +101,11 @@ public record SiteState(
       }
     }
     return false;
+  }
+
+  /** Whether it is offline, or has not connected. */
+  public boolean isAbsent() {
+    return is(Kind.OFFLINE) || ABSENT.equals(code);
   }
 
   /** Whether the site's administrator has yet to approve the run's code or its question. */
