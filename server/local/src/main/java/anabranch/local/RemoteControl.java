@@ -28,10 +28,23 @@ import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.errors.InterruptException;
 
 /** Says to a federation's job, wherever it runs, what an operator wants of it. */
-public record RemoteControl(KafkaConnection connection, Topics topics) {
+public record RemoteControl(KafkaConnection connection, Topics topics, Audit audit) {
+
+  /** Gets each command before it is sent. If it throws, the command is not sent. */
+  public interface Audit {
+    /**
+     * @param detail the command's argument, for people; empty if it has none
+     */
+    void record(RunCommand.Action action, String detail) throws IOException;
+  }
 
   private static final Duration POLL = Duration.ofMillis(200);
   private static final Duration PATIENCE = Duration.ofSeconds(60);
+
+  /** For a federation that has no audit record. */
+  public RemoteControl(KafkaConnection connection, Topics topics) {
+    this(connection, topics, (action, detail) -> {});
+  }
 
   /**
    * Returns the job's answer, for people.
@@ -41,8 +54,22 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
    */
   public String send(RunCommand.Action action, long number) {
     try (AnnouncementReader plans = new AnnouncementReader(connection, topics)) {
-      return words(
-          send(plans, new RunCommand(head(plans).sequence(), action, number, List.of())), action);
+      String detail =
+          switch (action) {
+            case LIMIT -> "round.limit=" + number;
+            case STOP_AFTER -> "%d more rounds".formatted(number);
+            default -> "";
+          };
+      RunCommand command = new RunCommand(head(plans).sequence(), action, number, List.of());
+      return words(send(plans, command, detail), action);
+    }
+  }
+
+  /** The versions that {@link #rollBack(String)} can restore now. */
+  public List<String> restorableVersions() {
+    try (AnnouncementReader plans = new AnnouncementReader(connection, topics)) {
+      Announcement head = head(plans);
+      return new StoredVersions(connection, topics, manifest(head)).restorable(head);
     }
   }
 
@@ -51,12 +78,15 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
    * next.
    *
    * @param version a number, or {@code best}
-   * @throws IllegalStateException if the topics do not hold it
+   * @throws IllegalStateException if the topics do not hold it. The run is then paused only if the
+   *     open round has replaced that version
    */
   public String rollBack(String version) {
     try (AnnouncementReader plans = new AnnouncementReader(connection, topics)) {
-      Announcement head = pause(plans, head(plans));
-      ModelManifest manifest = manifest(head);
+      Announcement before = head(plans);
+      ModelManifest manifest = manifest(before);
+      new StoredVersions(connection, topics, manifest).require(version, before);
+      Announcement head = pause(plans, before);
       Located found;
       try {
         found = new StoredVersions(connection, topics, manifest).locate(version, head);
@@ -86,7 +116,10 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
   /** Returns the newest announcement once no round is open. */
   private Announcement pause(AnnouncementReader plans, Announcement seen) {
     Announcement head =
-        send(plans, new RunCommand(seen.sequence(), RunCommand.Action.PAUSE, 0, List.of()));
+        send(
+            plans,
+            new RunCommand(seen.sequence(), RunCommand.Action.PAUSE, 0, List.of()),
+            "for a rollback");
     return head.plan() == null
         ? head
         : await(plans, news -> news.plan() == null, forTwoRounds(head));
@@ -111,7 +144,8 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
                 head.sequence(),
                 RunCommand.Action.ROLLBACK,
                 weights.number(),
-                weights.segments().stream().map(StoredVersions.Found::place).toList()));
+                weights.segments().stream().map(StoredVersions.Found::place).toList()),
+            "to " + name);
     if (answer.status().refusal() != null || !weights.isOf(answer, manifest)) {
       throw new IllegalStateException(
           "the newest version does not have the weights of %s: %s"
@@ -134,7 +168,8 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
       Announcement answer =
           send(
               plans,
-              new RunCommand(head(plans).sequence(), RunCommand.Action.EVALUATE, 0, List.of()));
+              new RunCommand(head(plans).sequence(), RunCommand.Action.EVALUATE, 0, List.of()),
+              "");
       if (answer.status().refusal() != null) {
         throw new IllegalStateException("evaluate: refused, " + answer.status().refusal());
       }
@@ -164,7 +199,12 @@ public record RemoteControl(KafkaConnection connection, Topics topics) {
                     .formatted(topics.federation())));
   }
 
-  private Announcement send(AnnouncementReader plans, RunCommand command) {
+  private Announcement send(AnnouncementReader plans, RunCommand command, String detail) {
+    try {
+      audit.record(command.action(), detail);
+    } catch (IOException e) {
+      throw new IllegalStateException(e.getMessage(), e);
+    }
     try (KafkaProducer<byte[], byte[]> producer = connection.openProducer()) {
       producer
           .send(new ProducerRecord<>(topics.control(), Records.encode(new ControlRecord(command))))

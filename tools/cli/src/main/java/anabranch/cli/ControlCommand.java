@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.client.topic.KafkaConnection;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.local.RemoteControl;
@@ -29,11 +30,19 @@ abstract class ControlCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws ConfigException, IOException {
-    FederationConfig config = options.load();
-    spec.commandLine()
-        .getOut()
-        .println(tell(new RemoteControl(FederationOptions.reach(config), config.topics())));
+    spec.commandLine().getOut().println(tell(jobOf(options)));
     return 0;
+  }
+
+  /** The commands for a submitted run go into its server's audit record. */
+  static RemoteControl jobOf(FederationOptions options) throws ConfigException {
+    FederationConfig config = options.load();
+    KafkaConnection connection = FederationOptions.reach(config);
+    return options
+        .run()
+        .found()
+        .map(run -> new RemoteControl(connection, config.topics(), run.audit()))
+        .orElseGet(() -> new RemoteControl(connection, config.topics()));
   }
 
   int atLeast(int least, int rounds) {

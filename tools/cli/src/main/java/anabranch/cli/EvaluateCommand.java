@@ -2,8 +2,6 @@
 package anabranch.cli;
 
 import anabranch.job.config.ConfigException;
-import anabranch.job.config.FederationConfig;
-import anabranch.local.RemoteControl;
 import anabranch.protocol.message.Contribution;
 import anabranch.protocol.message.RoundReport;
 import java.util.List;
@@ -26,9 +24,7 @@ final class EvaluateCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws ConfigException {
-    FederationConfig config = options.load();
-    RoundReport report =
-        new RemoteControl(FederationOptions.reach(config), config.topics()).evaluate();
+    RoundReport report = ControlCommand.jobOf(options).evaluate();
     if (report.metrics().isEmpty()) {
       throw new IllegalStateException(
           "round %d is %s%s. %s"

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.cli;
 
+import anabranch.local.RemoteControl;
+import anabranch.server.runs.audit.AuditLog;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Phase;
 import anabranch.server.runs.store.Reason;
@@ -69,6 +71,12 @@ record SubmittedRun(Path store, int id) {
     return read(store.resolve("manager.json"))
         .map(endpoint -> endpoint.path("brokers").valueStream().map(JsonNode::asText).toList())
         .map(brokers -> String.join(",", brokers));
+  }
+
+  /** Appends to the server's audit record, as the Python commands do. */
+  RemoteControl.Audit audit() {
+    return (action, detail) ->
+        new AuditLog(store.resolve(AuditLog.FILE)).recordCommand(id, action, detail);
   }
 
   String brokersAtSubmission() {

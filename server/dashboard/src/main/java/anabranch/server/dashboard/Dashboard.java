@@ -36,6 +36,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadFactory;
 import java.util.concurrent.TimeUnit;
+import java.util.function.IntFunction;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import org.apache.kafka.common.KafkaException;
@@ -53,8 +54,9 @@ public final class Dashboard implements AutoCloseable {
   private static final Pattern COMMAND =
       Pattern.compile("/(pause|resume|finish|rollback/(best|\\d{1,18}))");
   private static final Pattern STATE = Pattern.compile("/state/(\\d{1,18})");
-  private static final Pattern RUN = Pattern.compile("/run/(\\d{1,9})(/.*)");
+  private static final Pattern RUN = Pattern.compile("/run/(\\d{1,9})(/.*|)");
   private static final Pattern LOCAL = Pattern.compile("(localhost|127\\.[\\d.]+|\\[::1])(:\\d+)?");
+  private static final String VERSIONS = "/versions";
   private static final int THREADS = 10;
   private static final int MAX_FORM_BYTES = 256;
 
@@ -75,6 +77,8 @@ public final class Dashboard implements AutoCloseable {
 
   /** Null unless the server has a queue of runs. */
   private volatile RunSource runs;
+
+  private volatile IntFunction<RemoteControl.Audit> auditOfRun = run -> (action, detail) -> {};
 
   /**
    * Opens a page that anyone who reaches it may read.
@@ -143,6 +147,11 @@ public final class Dashboard implements AutoCloseable {
   /** Adds the pages of runs and sites. */
   public void showRuns(RunSource source) {
     runs = source;
+  }
+
+  /** Names the audit record of the commands that a run's buttons send to its job. */
+  public void recordCommandsIn(IntFunction<RemoteControl.Audit> ofRun) {
+    auditOfRun = ofRun;
   }
 
   /** Answers the body of a request with JSON. */
@@ -271,16 +280,23 @@ public final class Dashboard implements AutoCloseable {
     } else if (!path.equals("/model") && !isCommand(exchange, path)) {
       refuse(exchange, sender(exchange), HttpURLConnection.HTTP_NOT_FOUND, "not found");
     } else if (authorize(exchange)) {
-      control(exchange, topics, path);
+      control(exchange, new RemoteControl(connection, topics), path);
     }
   }
 
   private static boolean isCommand(HttpExchange exchange, String path) {
-    return COMMAND.matcher(path).matches() && exchange.getRequestMethod().equals("POST");
+    return path.equals(VERSIONS)
+        || COMMAND.matcher(path).matches() && exchange.getRequestMethod().equals("POST");
   }
 
   /** Below {@code /run/ID}, a run has the routes that the federation has at the root. */
   private void answerForRun(HttpExchange exchange, int id, String path) throws IOException {
+    if (path.isEmpty()) {
+      // The page's requests are relative to its folder, and a proxy may have added a prefix.
+      exchange.getResponseHeaders().set("Location", id + "/");
+      send(exchange, HttpURLConnection.HTTP_MOVED_TEMP, "text/plain", "the page is at " + id + "/");
+      return;
+    }
     if (path.equals("/")) {
       send(exchange, HttpURLConnection.HTTP_OK, "text/html", Pages.run());
       return;
@@ -328,7 +344,7 @@ public final class Dashboard implements AutoCloseable {
         throw e;
       }
       // The job may be about to pause or finish after its open round.
-      control(exchange, run.topics(), "/resume");
+      control(exchange, jobOf(id, run), "/resume");
       return;
     }
     send(exchange, HttpURLConnection.HTTP_OK, "text/plain", run.isLive() ? "resumed" : "queued");
@@ -343,7 +359,7 @@ public final class Dashboard implements AutoCloseable {
       if (path.equals("/model")) {
         runs.recordDownload(id, "the newest version", authorized(exchange));
       }
-      control(exchange, run.topics(), path);
+      control(exchange, jobOf(id, run), path);
     } else if (path.startsWith("/model")) {
       String version = path.equals("/model") ? "final" : path.substring("/model/".length());
       if (!run.models().containsKey(version)) {
@@ -357,13 +373,34 @@ public final class Dashboard implements AutoCloseable {
     }
   }
 
-  private void control(HttpExchange exchange, Topics of, String path) throws IOException {
-    Matcher command = COMMAND.matcher(path);
-    if (command.matches()) {
-      steer(exchange, new RemoteControl(connection, of), command);
-    } else {
-      download(exchange, () -> new ModelDownload(connection, of).send(exchange));
+  private RemoteControl jobOf(int id, RunSource.Location run) {
+    return new RemoteControl(connection, run.topics(), auditOfRun.apply(id));
+  }
+
+  private void control(HttpExchange exchange, RemoteControl job, String path) throws IOException {
+    if (path.equals("/model")) {
+      download(exchange, () -> new ModelDownload(connection, job.topics()).send(exchange));
+      return;
     }
+    try {
+      send(exchange, HttpURLConnection.HTTP_OK, "text/plain", steer(job, path));
+    } catch (IllegalStateException | KafkaException e) {
+      refuse(
+          exchange,
+          authorized(exchange),
+          HttpURLConnection.HTTP_CONFLICT,
+          String.valueOf(e.getMessage()));
+    }
+  }
+
+  private static String steer(RemoteControl job, String path) {
+    Matcher command = COMMAND.matcher(path);
+    if (!command.matches()) { // the only other route is VERSIONS
+      return String.join("\n", job.restorableVersions());
+    }
+    return command.group(2) != null
+        ? job.rollBack(command.group(2))
+        : job.send(RunCommand.Action.valueOf(command.group(1).toUpperCase(Locale.ROOT)), 0);
   }
 
   private void sendRuns(HttpExchange exchange, String route) throws IOException {
@@ -440,24 +477,6 @@ public final class Dashboard implements AutoCloseable {
           String.valueOf(e.getMessage()));
     } finally {
       downloads.release();
-    }
-  }
-
-  private void steer(HttpExchange exchange, RemoteControl job, Matcher command) throws IOException {
-    try {
-      send(
-          exchange,
-          HttpURLConnection.HTTP_OK,
-          "text/plain",
-          command.group(2) != null
-              ? job.rollBack(command.group(2))
-              : job.send(RunCommand.Action.valueOf(command.group(1).toUpperCase(Locale.ROOT)), 0));
-    } catch (IllegalStateException | KafkaException e) {
-      refuse(
-          exchange,
-          authorized(exchange),
-          HttpURLConnection.HTTP_CONFLICT,
-          String.valueOf(e.getMessage()));
     }
   }
 

@@ -6,6 +6,7 @@ import anabranch.client.topic.CompactedTopic;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelCache;
 import anabranch.client.topic.RoundReportReader;
+import anabranch.local.StateText;
 import anabranch.local.versions.Rollback;
 import anabranch.protocol.Topics;
 import anabranch.protocol.avro.Records;
@@ -131,7 +132,7 @@ final class FederationView {
             "state",
             news.state(),
             "reason",
-            news.displayedReason(),
+            StateText.of(news),
             "outlook",
             news.state() != Announcement.State.RUNNING
                 ? ""

@@ -4,6 +4,8 @@
 const ENDS = ["folded", "late", "surplus", "duplicate", "rejected", "expired", "open"];
 const ALONE = "Thin lines: local-only training. Shaded: mean gain from federating.";
 const LOOK_MILLIS = 700;
+/** An error stays at least this long, so that it can be read. */
+const READING_MILLIS = 5000;
 const MOST_METRICS = 100, MOST_LINES = 20;
 const BOOKKEEPING = /^(seconds|steps|heldOutSamples|peakMemoryBytes|similarity|nhsic.*|alone[A-Z].*)$/;
 
@@ -15,6 +17,8 @@ const frozen = JSON.parse(d3.select("#frozen").text());
 const members = globalThis.runPage ? "sites" : "clients";
 let view = frozen ?? { rounds: [], clients: {} };
 let chosenMetric = null;
+/** The button whose command is on its way, or the state in which the last one failed. */
+let command = {};
 
 /** Fills an element with one child for each [figure, caption, class]. */
 function tiles(parent, rows, tag = "div") {
@@ -228,7 +232,7 @@ function draw() {
   d3.select("#runs").attr("href", `runs${location.hash}`).property("hidden", !!frozen || view.hasRuns === undefined);
   d3.select("h1").text(view.federation);
   d3.select("#state").attr("class", state).text(state);
-  d3.select("#reason").text(view.trouble ?? now.reason?.replace(/^[a-z-]+: /, ""));
+  d3.select("#reason").text(view.trouble ?? now.reason);
   d3.select("nav").property("hidden", !!frozen || !location.hash);
   d3.select("#download").property("disabled", !view.download?.available);
   d3.select("#download-note").text(frozen || !location.hash ? null : view.download?.note);
@@ -274,29 +278,53 @@ async function look(before) {
     // The first standing site or run has made the list of runs the home page.
     if (view.hasRuns && !view.now && location.pathname === ROOT) location.reload();
   } catch (problem) {
-    const isLocked = problem instanceof MissingToken || problem instanceof Refusal;
+    const isLocked = view.isLocked = problem instanceof MissingToken || problem instanceof Refusal;
     if (isLocked) text = problem.message;
     view.offline = !isLocked && view.now?.state !== "FINISHED";
     view.trouble = isLocked ? problem.message : view.offline ? "The dashboard server is not responding." : null;
   }
   setTimeout(look, LOOK_MILLIS, text);
   if (text !== before) draw(); else drawStatus();
+  // The cause of an error has gone once the run is in another state.
+  if (Date.now() > command.failedAt + READING_MILLIS && command.state !== d3.select("#state").text()) d3.select("#answer").text("");
 }
 
-async function steer({ target: { id } }) {
-  const version = id === "rollback" ? prompt("Pause and roll back to which version? Enter a number or 'best'.") : "";
+async function post(path) {
+  d3.select("#answer").classed("bad", false).text("Waiting for the job …");
+  const response = await fetch(path, { method: "POST", headers: authorization() });
+  if (!response.ok) throw new Refusal(await textOf(response));
+  return response.text();
+}
+
+/** Returns null if the operator cancels. */
+async function chooseVersion() {
+  const kept = (await post("versions")).split("\n").filter(Boolean), dialog = document.querySelector("#versions");
+  if (!kept.length) throw new Refusal("No version is kept that could be restored.");
+  d3.select("#answer").text("");
+  const choice = d3.select(dialog).select("select");
+  choice.selectAll("option").data(kept).join("option").text(name => name);
+  dialog.returnValue = "";
+  dialog.showModal();
+  await new Promise(closed => dialog.addEventListener("close", closed, { once: true }));
+  return dialog.returnValue ? choice.property("value") : null;
+}
+
+async function steer({ target: { id }, detail: clicks }) {
   const question = {
     finish: `Finish the run after this round?${globalThis.runPage ? "" : " Clients will exit."}`,
     stop: "Stop the run now? Its results are kept, but it cannot be resumed.",
   }[id];
-  if (version === null || question && !confirm(question)) return;
-  const answer = d3.select("#answer").classed("bad", false).text("Waiting for the job …");
+  if (clicks > 1 || command.button === id || question && !confirm(question)) return;
+  const state = d3.select("#state").text(), answer = d3.select("#answer");
+  command = { button: id };
   try {
-    const response = await fetch(version ? `${id}/${encodeURIComponent(version.trim())}` : id,
-      { method: "POST", headers: authorization() });
-    answer.classed("bad", !response.ok).text(response.ok && !version ? "" : await textOf(response));
+    const version = id === "rollback" ? await chooseVersion() : "";
+    if (version !== null) await post(version ? `${id}/${version}` : id);
+    answer.text("");
+    command = {};
   } catch (problem) {
-    answer.classed("bad", true).text(problem.message);
+    answer.classed("bad", true).text(problem instanceof Refusal ? problem.message : "The server has not answered.");
+    command = { state, failedAt: Date.now() };
   }
 }
 

@@ -48,8 +48,8 @@ globalThis.runPage = {
     d3.select("#runs").attr("href", `${ROOT}runs${location.hash}`).property("hidden", false).text("All runs");
     if (!run) return void d3.selectAll("nav, main").property("hidden", true);
     document.title = `${titleOf(run)} · Anabranch`;
-    setText(d3.select("h1"), run.name ? titleOf(run) : `Run ${run.id}: ${run.app}`);
-    if (!view.offline) d3.select("#state").attr("class", toneOf(run)).text(stateOf(run) + (run.resultError ? ", no result" : ""));
+    setText(d3.select("h1"), titleOf(run));
+    if (!view.offline && !view.isLocked) d3.select("#state").attr("class", toneOf(run)).text(stateOf(run) + (run.resultError ? ", no result" : ""));
     drawNotice(run);
     this.drawButtons(run);
     this.drawPanels(run);
@@ -78,7 +78,7 @@ globalThis.runPage = {
       "submitted by": run.submitter, statistics: run.statistics && `run ${run.statistics}`,
       submitted: time(run.submittedAt), started: time(run.startedAt), ended: time(run.endedAt),
       "best version": trains && run.result?.bestVersion?.toString(), digest: trains && run.result?.digest,
-      "Flink job": run.flink?.state, "Flink's last exception": run.flink?.exception?.split("\n")[0],
+      "Flink job": run.flink?.state, "Flink's last exception": run.state !== "FINISHED" && run.flink?.exception?.split("\n")[0],
     }).filter(([, value]) => value));
     d3.select("#settings").property("hidden", false);
     fillTerms(d3.select("#settings dl"),

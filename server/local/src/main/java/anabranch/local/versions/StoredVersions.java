@@ -37,9 +37,11 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
+import java.util.NavigableSet;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.TreeMap;
+import java.util.TreeSet;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
@@ -79,6 +81,7 @@ public final class StoredVersions {
   private final KafkaConnection connection;
   private final Topics topics;
   private final ModelManifest manifest;
+  private final Map<String, KeptVersion> index;
   private final KeptVersion keptBest;
 
   /** A version can be announced as deltas and be stored in full later. Copies come first. */
@@ -96,7 +99,7 @@ public final class StoredVersions {
             Announcement.RING * manifest.ring())) {
       plans.poll(Duration.ZERO).forEach(this::add);
     }
-    Map<String, KeptVersion> index = KeptVersion.readAll(connection, topics);
+    index = KeptVersion.readAll(connection, topics);
     index.values().forEach(kept -> add(kept.announcement()));
     keptBest = index.get(KeptVersion.BEST);
   }
@@ -193,6 +196,55 @@ public final class StoredVersions {
                 : rebuild(number, allBlocks(), ModelKey.NONE)
                     .map(model -> stage(number, vectors(model), ModelKey.NONE, head)))
         .orElseThrow(() -> notHeld(name, byJob));
+  }
+
+  /**
+   * The names of the versions that a rollback can restore, the newest first. An open round replaces
+   * the oldest version of the job's ring before a rollback can begin.
+   */
+  public List<String> restorable(Announcement head) {
+    long ringStart = head.modelVersion() - manifest.ring() + 1;
+    Map<SegmentVersion, Found> stored = segments();
+    NavigableSet<Long> held = new TreeSet<>();
+    for (long each : known.keySet()) {
+      boolean canBeRebuilt = each >= ringStart && manifest.encryption() == null && wasDelta(each);
+      if (canBeRebuilt || whole(each, stored).isPresent()) {
+        held.add(each);
+      }
+    }
+    List<Long> copies = index.values().stream().map(KeptVersion::version).toList();
+    if (head.plan() != null) {
+      held.stream()
+          .filter(each -> each <= ringStart && !copies.contains(each))
+          .findFirst()
+          .ifPresent(held::remove);
+    }
+    Optional<Located> byJob = bestOfJob();
+    byJob.ifPresent(best -> held.add(best.number()));
+    List<String> names = new ArrayList<>();
+    held.descendingSet().forEach(each -> names.add(each.toString()));
+    if (byJob.isPresent() || keptBest != null) {
+      names.add(BEST);
+    }
+    return names;
+  }
+
+  /**
+   * Refuses a version that a rollback could not restore. It takes the versions of the job's ring on
+   * trust, because rounds would replace them while it reads.
+   *
+   * @throws IllegalStateException if the topics do not hold it
+   */
+  public void require(String name, Announcement head) {
+    Optional<Located> byJob = bestOfJob();
+    long number = resolve(name, byJob);
+    boolean isOfRing = known.containsKey(number) && number > head.modelVersion() - manifest.ring();
+    if (!isOfRing
+        && byJob.filter(best -> best.number() == number).isEmpty()
+        && !wasDelta(number)
+        && whole(number, segments()).isEmpty()) {
+      throw notHeld(name, byJob);
+    }
   }
 
   /**

@@ -117,6 +117,7 @@ public final class RunManager implements AutoCloseable {
 
   private void serve(Dashboard page) throws IOException {
     RunRoutes routes = new RunRoutes(queue, intake, store, sites, audit);
+    page.recordCommandsIn(run -> (action, detail) -> audit.recordCommand(run, action, detail));
     page.showRuns(routes);
     routes.publish(page.localAddress(), host.admin());
     ResearcherRoutes remote = new ResearcherRoutes(queue, intake, store, audit, host, routes, page);

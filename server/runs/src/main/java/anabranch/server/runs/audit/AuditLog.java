@@ -2,6 +2,7 @@
 package anabranch.server.runs.audit;
 
 import anabranch.protocol.Internal;
+import anabranch.protocol.message.RunCommand;
 import anabranch.protocol.storage.Directories;
 import anabranch.server.runs.store.Documents;
 import anabranch.server.runs.store.Researcher;
@@ -96,6 +97,20 @@ public final class AuditLog {
     append(
         List.of(
             new Entry(Instant.now().toString(), who, action, run, null, detail, null, null, null)));
+  }
+
+  /** The same for a command that the operator sends to a run's job. */
+  public void recordCommand(int run, RunCommand.Action command, String detail) throws IOException {
+    String action =
+        switch (command) {
+          case PAUSE -> "paused";
+          case RESUME -> "resumed";
+          case FINISH -> "finished";
+          case LIMIT, STOP_AFTER -> "limited";
+          case ROLLBACK -> "rolled back";
+          case EVALUATE -> "evaluated";
+        };
+    record(Researcher.OPERATOR, action, run, detail);
   }
 
   public RequestLog requests() {

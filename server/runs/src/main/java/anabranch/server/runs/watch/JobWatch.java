@@ -4,6 +4,7 @@ package anabranch.server.runs.watch;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.RoundReportReader;
 import anabranch.job.config.FederationConfig;
+import anabranch.local.StateText;
 import anabranch.local.versions.Rollback;
 import anabranch.local.versions.VersionKeeper;
 import anabranch.protocol.message.Announcement;
@@ -110,7 +111,7 @@ final class JobWatch implements Watch {
         newest.announcement().modelVersion(),
         isIn(newest, Announcement.State.PAUSED),
         isIn(newest, Announcement.State.FINISHED),
-        submittedReason(newest.announcement()),
+        StateText.of(newest.announcement()),
         Duration.ofNanos(System.nanoTime() - activeAt),
         isShown ? new Round(round, age) : null);
   }
@@ -176,7 +177,7 @@ final class JobWatch implements Watch {
               isIn(seen, Announcement.State.FINISHED) && keeper.hasJudged(head)
                   ? new End(
                       RunStatus.State.FINISHED,
-                      new Reason(Reason.Code.COMPLETED, head.stateReason()))
+                      new Reason(Reason.Code.COMPLETED, StateText.of(head)))
                   : requested;
         } while (outcome == null);
       }
@@ -220,17 +221,5 @@ final class JobWatch implements Watch {
       String why = "%d rounds failed in a row: %s".formatted(refusedInRow, report.failure());
       request(new End(RunStatus.State.FAILED, new Reason(Reason.Code.ROUNDS_FAILED, why)));
     }
-  }
-
-  /** For a pause, the job names a command that does not apply to a submitted run. */
-  private static String submittedReason(Announcement news) {
-    if (!news.status().pauseRequested()
-        || news.status().finishRequested()
-        || news.state() == Announcement.State.FINISHED) {
-      return news.displayedReason();
-    }
-    return news.state() == Announcement.State.PAUSED
-        ? "by an operator"
-        : "paused after this round by an operator";
   }
 }
