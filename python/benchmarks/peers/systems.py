@@ -17,10 +17,12 @@ import sysconfig
 import time
 import zlib
 from collections.abc import Iterator, Sequence
+from importlib import metadata
 
 from cases import SETTINGS
 from consortium import Consortium, consenting, free_ports
 from links import SiteLinks
+from packaging.version import Version
 from process_tree import family
 from submitted_runs import Peer, start_flare
 from table_study import confirm_keys
@@ -31,22 +33,29 @@ from anabranch._apps.folder import AppFolder
 HERE = pathlib.Path(__file__).resolve().parent
 USUAL_ROUNDS = 10
 DESCRIBING_KEYS = "encoding.preset", "downlink.preset", "protection.kind", "protection.words"
+SHARED_PACKAGES = "numpy", "safetensors", "torch"
+FLARE_PYTHON = "python3.14"  # it refuses to start on 3.15
 REQUIREMENTS = {"flare": ("nvflare==2.9.0", "bitsandbytes==0.51.0"), "flower": ("flwr==1.47.0",)}
 
 
 def environment(peer: str) -> pathlib.Path:
-    """Installs a peer, unless it is there. It uses this interpreter's PyTorch and NumPy."""
-    key = zlib.crc32(repr((sys.prefix, REQUIREMENTS[peer])).encode())
+    """Installs a peer, unless it is there. All systems train with the same releases of NumPy and PyTorch."""
+    shared = [f"{name}=={Version(metadata.version(name)).public}" for name in SHARED_PACKAGES]
+    python, requirements = FLARE_PYTHON if peer == "flare" else sys.executable, [*REQUIREMENTS[peer], *shared]
     cache = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-    venv = cache / "anabranch/peers" / f"{peer}-{key:08x}"
-    if not (venv / "installed").exists():
-        print(f"installing {', '.join(REQUIREMENTS[peer])} into {venv}", flush=True)
-        subprocess.run([sys.executable, "-m", "venv", "--clear", venv], check=True)
+    venv = cache / "anabranch/peers" / f"{peer}-{zlib.crc32(repr((python, requirements)).encode()):08x}"
+    if (venv / "installed").exists():
+        return venv
+    if not shutil.which(python):
+        sys.exit(f"FLARE needs {python} on the PATH: install it, or pass --systems anabranch,flower")
+    print(f"installing {', '.join(requirements)} into {venv}", flush=True)
+    subprocess.run([python, "-m", "venv", "--clear", venv], check=True)
+    if python == sys.executable:  # which saves gigabytes of PyTorch
         packages = pathlib.Path(sysconfig.get_path("purelib", "venv", {"base": str(venv)}))
         (packages / "inherited.pth").write_text("\n".join(site.getsitepackages()))
-        subprocess.run([venv / "bin/python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
-                        "--no-warn-conflicts", *REQUIREMENTS[peer]], check=True)
-        (venv / "installed").touch()
+    subprocess.run([venv / "bin/python", "-m", "pip", "install", "--quiet", "--disable-pip-version-check",
+                    "--no-compile", "--no-warn-conflicts", *requirements], check=True)
+    (venv / "installed").touch()
     return venv
 
 
@@ -113,7 +122,8 @@ class Anabranch(System):
 
     def _start_site(self, name: str) -> None:
         study = self._study
-        study.invite(name)
+        study.command("operator", "invite", name)  # with --output, it would start a JVM
+        (study.home("operator") / f"{name}.invite").rename(study.home(name) / "own.invite")
         config = f"data:\n  images: {str(self.shared / f'{name}.npz')!r}\n"
         (study.home(name) / "site.yaml").write_text(consenting(config), "utf-8")
         study.start(name, "site", "own.invite")
