@@ -19,6 +19,7 @@ from anabranch._protocol.privacy.floor import NOISES
 from anabranch._questions.analyses.definition import DEFAULT_BINS, DEFAULT_DEPTH, PERMISSIONS
 from anabranch._site.policy.permissions import SECTION, Permission, read_permissions
 from anabranch._site.policy.query_keys import snapshot_of, take_queries
+from anabranch._site.policy.sandbox_keys import Sandbox, read_sandbox
 from anabranch._site.policy.table_keys import read_tables, with_sheets_apart
 from anabranch._tables.sql_snapshot import Query
 from anabranch._training.model.spans import bytes_of
@@ -82,6 +83,7 @@ class SiteConfig:
     queries: dict[str, Query]
     page: int | None
     notify: list[str]
+    sandbox: Sandbox
 
     @staticmethod
     def read(path: str | os.PathLike[str]) -> SiteConfig:
@@ -128,7 +130,8 @@ class SiteConfig:
             keys.word("privacy.scheme", SCHEMES),
             {section: {key.removeprefix(f"{section}."): keys.many(key, _names)
                        for key in keys.starting_with(f"{section}.")} for section in ("derive", "where")},
-            keys.flag("privacy.allow_site_totals"), queries, page, keys.many("notify", shell_words.split))
+            keys.flag("privacy.allow_site_totals"), queries, page, keys.many("notify", shell_words.split),
+            read_sandbox(file, keys.take_section("sandbox")))
         keys.require_all_used()
         if config.scheme and config.protection != "masked":
             raise AnabranchError(f"{file}: privacy.scheme needs privacy.protection: masked")
@@ -158,7 +161,7 @@ class _Keys:
     def __init__(self, file: pathlib.Path) -> None:
         self._file, self._entries = file, read_yaml(file, keep_empty=True, named=SECTION, lists=OPT_INS)
         self._known = ["data.NAME", "statistics.NAME", "analyses.NAME.KIND", "derive.NAME", "where.NAME",
-                       "tables.NAME", f"{SECTION}.NAME"]
+                       "tables.NAME", f"{SECTION}.NAME", "sandbox"]
 
     def starting_with(self, prefix: str) -> list[str]:
         return [key for key in self._entries if key.startswith(prefix)]
