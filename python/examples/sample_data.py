@@ -74,7 +74,8 @@ def docstrings(folder: Path) -> None:
     test = table.groupby("topic").head(24).sort_values("topic", kind="stable")
     training = table.drop(test.index).groupby("topic").head(64)
     for site, rows in training.groupby(_skewed_sites(training["topic"].map(PACKAGES.index).to_numpy())):
-        _write_tables(folder / f"site-{site + 1}", rows, test[site::SITES], "max_memory: 200mb\n")
+        _write_tables(folder / f"site-{site + 1}", rows, test[site::SITES],
+                      "max_memory: 200mb\nsandbox: {network: true, write: ~/.cache/huggingface}\n")
 
 
 def _summaries(package: str) -> list[str]:

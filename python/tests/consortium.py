@@ -90,6 +90,15 @@ def consenting(text):
     return text.rstrip("\n") + "\n" + "".join(f"{key}: {value}\n" for key, value in added.items())
 
 
+def with_markers(text, folder):
+    """Lets a site's apps read and write the files by which a test steers them, although they are confined."""
+    if "sandbox" in text:
+        return text
+    if text.startswith("{"):
+        return json.dumps(json.loads(text) | {"sandbox.write": str(folder)})
+    return text.rstrip("\n") + f"\nsandbox.write: {json.dumps(str(folder), ensure_ascii=False)}\n"
+
+
 class Consortium(contextlib.AbstractContextManager):
     """Its processes use the `anabranch` that this one has imported, whether from sources or from wheels.
 
@@ -127,11 +136,13 @@ class Consortium(contextlib.AbstractContextManager):
 
     def _with_consent(self, name, arguments):
         """Prepares the start of a server or a site as `by_default` says, and returns its arguments."""
-        command = None if self.by_default or not arguments else arguments[0]
+        command = arguments[0] if arguments else None
         if command == "site" and (file := self.home(name) / "site.yaml").exists():
-            if consenting(text := file.read_text("utf-8")) != text:  # a power loss could undo a write
-                file.write_text(consenting(text), "utf-8")
-        if command in ("serve", "run-manager"):
+            text = file.read_text("utf-8")
+            wanted = with_markers(text if self.by_default else consenting(text), self.folder)
+            if wanted != text:  # a power loss could undo a write
+                file.write_text(wanted, "utf-8")
+        if command in ("serve", "run-manager") and not self.by_default:
             return command, "--set=protection.kind=plain", *arguments[1:]
         return arguments
 

@@ -61,7 +61,8 @@ class Service:
         self.publish()
 
     def configure(self, text):
-        replace(self.home / "site.yaml", consenting(text))
+        """Without a sandbox by default, because the apps note their process ids beside the site."""
+        replace(self.home / "site.yaml", consenting(text) + "sandbox: false\n" * ("sandbox" not in text))
 
     def publish(self, **more):
         replace(self.home / "inbox", json.dumps({"runs": self.runs, "groups": {}, **more}))

@@ -15,8 +15,8 @@ from anabranch import PrivacyFloor
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.evaluations import histograms
-from anabranch._questions.evaluations.app_models import Evaluator, noting_counts
+from anabranch._questions.evaluations import app_models, histograms
+from anabranch._questions.evaluations.app_models import noting_counts
 from anabranch._questions.evaluations.outcomes import Outcomes
 from anabranch._questions.totals.small_cells import is_small
 
@@ -216,7 +216,7 @@ def test_the_integers_of_an_apps_function_are_counts(tmp_path):
     counts, returned = set(), {"tp": np.int64(2), "fp": 0, "recall": 1.0, "heldOutSamples": 9}
     function = noting_counts(lambda: returned | {"curve": np.ones(3)}, counts)
     training = types.SimpleNamespace(evaluate=lambda *_: function() and returned, _test=None, warn=print)
-    own = Evaluator("a", tmp_path, training, PrivacyFloor(), Limits(), counts)._scored({"assignment": {}}, {})
+    own = app_models.scored(training, {"assignment": {}}, {}, counts)
     assert (own.rows, list(own.metrics), {*own.metrics} - counts) == (9, ["tp", "fp", "recall"], {"recall"})
 
 

@@ -24,7 +24,7 @@ from anabranch._commands.scaffold import write_app
 from anabranch._commands.site_export import _convert
 from anabranch._researcher.report import write_report
 from anabranch._researcher.run import read_run
-from anabranch._site.worker import _save, _save_tensors
+from anabranch._site.confined.final_models import _save, _save_tensors
 from anabranch._training.model.base_digests import published_base, published_digests
 from anabranch._training.model.model import model_of
 from anabranch.publish import describe

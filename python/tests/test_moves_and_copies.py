@@ -174,7 +174,8 @@ def test_after_a_restore_a_site_answers_only_once_the_server_has_taken_note(serv
 
     service.reports("the server was restored from a backup")
     (noted,) = report_of(service)["provenance"][service.runs[0]["uid"]]["restores"]
-    assert (noted["round"], noted["lostRounds"], is_alive(pid)) == (4, 3, False)
+    assert (noted["round"], noted["lostRounds"]) == (4, 3)
+    until(lambda: not is_alive(pid))
 
     service.publish(restores=[noted["at"]])
     until(lambda: len(service.starts) == 2)

@@ -69,10 +69,11 @@ def test_a_refusal_is_reported_with_its_remedy_also_after_a_restart(tmp_path):
 
 
 @pytest.mark.full
-def test_a_site_under_torchrun_refuses_too_few_rows(site):
+@pytest.mark.parametrize("sandbox", ["true", "false"])
+def test_a_site_under_torchrun_refuses_too_few_rows(site, sandbox):
     pytest.importorskip("torch")
     torchrun = [sys.executable, "-m", "torch.distributed.run", "--standalone", "--nproc-per-node=2"]
-    site.configure(f"launch: {json.dumps(torchrun)}\nprivacy.min_rows: 10")
+    site.configure(f"launch: {json.dumps(torchrun)}\nprivacy.min_rows: 10\nsandbox: {sandbox}")
     site.offer(NINE_ROWS, approved=True)
     status = until(lambda: (own := site.statuses()[0]).state != "running" and own)
     assert status.state == "refused" and "fewer than 10 rows" in status.detail and status.remedy
@@ -112,9 +113,9 @@ def answer(floor, folder, asked, blocks, versions=(0,)):
     own = mock.Mock(_protector=Protector(floor, folder), _only_evaluates=False)
     own.state.samples, own._writer.can_repeat.return_value = 100, False
     asked |= {"planId": 1, "round": 1, "assignment": {"trainBlocks": blocks}}
-    with mock.patch.object(client, "requested", return_value=(None, {})):
-        for version in versions:
-            client.Client._train(own, {"plan": asked, "modelVersion": version})
+    own._method_for.return_value = None, {}
+    for version in versions:
+        client.Client._train(own, {"plan": asked, "modelVersion": version})
     return [call.args[0]["reason"] for call in own.uplink.skip.call_args_list]
 
 

@@ -195,7 +195,7 @@ def test_a_run_continues_when_the_gpu_is_free_again(site, clock):
     (site.home / "free").touch()
     clock[0] += 60
     until(lambda: site.statuses() and list(site.home.rglob("loaded")))
-    (state := next(site.home.rglob("work")).with_name("state")).mkdir()
+    state = next(site.home.rglob("work")).with_name("state")
     documents.write(state / "state.json", {"rounds": 1})
     assert site.statuses() == [RUNNING]
 

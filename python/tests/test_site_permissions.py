@@ -420,7 +420,7 @@ def test_the_status_of_an_earlier_release_has_its_questions(hospital, release, q
 def started_run(hospital):
     hospital.site.offer(approved=True)
     assert hospital.statuses() == [RUNNING]
-    (state := hospital.site.folder.run(hospital.site.folder.offers()[0]) / "state").mkdir()
+    state = hospital.site.folder.run(hospital.site.folder.offers()[0]) / "state"
     for name in "local.npz", "update-1.records", "sent.jsonl":
         (state / name).write_text("{}")
     return state

@@ -92,7 +92,6 @@ def test_a_missing_file_stays_visible_and_the_run_continues_when_it_is_back(site
     (site.home / "share.csv").touch()
     until(lambda: site.statuses() and list(site.home.rglob("loaded")))
     state = next(site.home.rglob("work")).with_name("state")
-    state.mkdir()
     documents.write(state / "state.json", {"rounds": 1})
     assert site.statuses() == [RUNNING]
 
@@ -100,7 +99,7 @@ def test_a_missing_file_stays_visible_and_the_run_continues_when_it_is_back(site
 def test_the_pauses_grow_and_a_queued_run_becomes_ready_again(site, monkeypatch):
     now = [0.0]
     monkeypatch.setattr(run_process, "monotonic", lambda: now[0])
-    site.configure(f"launch: [sh, -c, 'exit {os.EX_TEMPFAIL}']")
+    site.configure(f"launch: [sh, -c, 'exit {os.EX_TEMPFAIL}']\nsandbox: false")
     site.offer(approved=True)
     pauses = []
     for _ in range(5):
@@ -126,7 +125,7 @@ def test_neither_a_crash_nor_a_start_on_a_full_disk_fails_the_run(site, monkeypa
     monkeypatch.setattr(run_process, "RETRY_SECONDS", 0)
     is_full = False
     monkeypatch.setattr(held_files, "opener", opener)
-    site.configure("launch: [sh, -c, 'sleep 0.1; exit 1']")
+    site.configure("launch: [sh, -c, 'sleep 0.1; exit 1']\nsandbox: false")
     site.offer(approved=True)
     for _ in range(run_process.MAX_CRASHES + 1):
         is_full = False
@@ -161,7 +160,6 @@ def test_a_suspended_run_keeps_its_state_until_it_is_discarded(site):
     assert site.statuses() == [RUNNING]
     offer, = site.folder.offers()
     residual = site.folder.run(offer) / "state" / "residual-1"
-    residual.parent.mkdir()
     residual.touch()
     leave(site, [offer.uid])
     assert residual.exists() and not site.supervisor._processes[offer.uid].is_running

@@ -9,7 +9,7 @@ import sys
 import time
 
 import pytest
-from consortium import consenting
+from consortium import consenting, with_markers
 from test_apps import tar_with
 from test_privacy import plan
 
@@ -46,7 +46,7 @@ class Site:
             self.home / "invite", "f", self.folder, lambda offer, sha256: self.served[sha256], print)
 
     def configure(self, text, consents=True):
-        (self.home / "site.yaml").write_text(consenting(text) if consents else text)
+        (self.home / "site.yaml").write_text(with_markers(consenting(text) if consents else text, self.home))
         self.config = SiteConfig.read(self.home / "site.yaml")
 
     def offer(self, source=RAISES, approved=False, files=(), **fields):
@@ -196,7 +196,8 @@ def test_missing_packages_are_reported(site):
 
 def test_the_launch_command_is_used_and_one_that_keeps_dying_fails_the_run(site, monkeypatch):
     monkeypatch.setattr(run_process, "RETRY_SECONDS", 0)
-    site.configure("launch: " + json.dumps([sys.executable, "-c", "print('started'); exit(7)"]))
+    launch = json.dumps([sys.executable, "-c", "print('started'); exit(7)"])
+    site.configure(f"launch: {launch}\nsandbox: false")
     site.offer(approved=True)
     assert site.failure() == "the run's process has ended with status 7"
     assert next(site.home.rglob("log.txt")).read_text().split() == ["started"] * 3

@@ -7,22 +7,18 @@ import os
 import pathlib
 from typing import Any, Callable, Iterable, Iterator, Literal
 
-from anabranch._training.join.distributed.follower import Follower
-from anabranch._training.join.distributed.leader import Leader
-from anabranch._training.join.distributed.rendezvous import meeting
 from anabranch._training.join.options import SiteOptions
+from anabranch._training.join.ranks import run_site
 from anabranch._training.join.result import Result as Result
 from anabranch._training.join.rounds import take_part
-from anabranch._training.join.site import Backend, Site
+from anabranch._training.join.site import Backend
 from anabranch._training.loop.score import Metric
 from anabranch._training.client.client import Client
 from anabranch._training.client.state import State, default_folder
 from anabranch._training.client.training import Fit
-from anabranch._protocol.transport.console import Console
 from anabranch._protocol.transport.idle_readers import IdleReaders
 from anabranch._protocol.transport.topics import Topics
 from anabranch._protocol.wire.notices import Notice
-from anabranch.errors import AnabranchError
 from anabranch._protocol.invitation import Invitation, invitation
 from anabranch._training.methods.method_api import ClientMethod
 from anabranch._protocol.privacy.floor import PrivacyFloor
@@ -90,17 +86,7 @@ def join(invite: str | os.PathLike[str] | Invitation, model: Any, fit: Fit | Non
     """
     options, invited = SiteOptions.of(locals()), invitation(invite)
     folder = pathlib.Path(state) if state else default_folder(invited.federation, invited.client)
-    opening = _backend(invited, folder, options)
-    with meeting(invited, Console(quiet).say) as channel:
-        if channel and fit is None:
-            raise AnabranchError("a site that only evaluates is one process: start it without torchrun")
-        if channel and channel.position:
-            return Follower(channel, model, fit, data, options).run()
-        if channel:
-            return Leader(channel, model, fit, data, options).run(invited, opening, rounds)
-        site = Site(invited, model, fit, data, options)
-        with opening as backend:
-            return site.run(backend, rounds)
+    return run_site(invited, model, fit, data, options, _backend(invited, folder, options), rounds)
 
 
 @contextlib.contextmanager

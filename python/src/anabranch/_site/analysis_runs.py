@@ -7,7 +7,7 @@ import dataclasses
 import pathlib
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from anabranch._base import documents
@@ -86,8 +86,9 @@ def summarize(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig
 
 
 def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
-            paths: Mapping[str, pathlib.Path], floor: SharedFloor, generator: Analyze | None) -> str:
-    """Leaves the result in the run's folder."""
+            paths: Mapping[str, pathlib.Path], floor: SharedFloor, generator: Analyze | None,
+            app_memory: Callable[[], int] = lambda: 0) -> str:
+    """Leaves the result in the run's folder. app_memory: returns the peak of the app's process in bytes"""
     analysis, limit = Analysis.read(config.input or {}), config.max_memory
     if analysis.dataset not in paths:
         raise RefusalError(f"the analysis needs data.{analysis.dataset} in site.yaml",
@@ -95,7 +96,7 @@ def analyze(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig,
     meter = meter_of(limit) if limit and analysis.kind == APP else None
 
     def require_budget() -> None:
-        if limit and meter and meter.highest() > limit:
+        if limit and meter and max(meter.highest(), meter.used() + app_memory()) > limit:
             raise ShareableError("the app's analysis has exceeded this site's max_memory")
 
     read_at, limits, table = time.time(), limits_of(config, floor), paths[analysis.dataset]

@@ -21,8 +21,18 @@ DAMAGED_FILE = ("an input file is probably damaged or incomplete. The site's adm
                 "details in the run's log, and replace or remove the file")
 
 
+class Reported(Exception):
+    """An app's process has failed. fields: its report, which the worker has checked"""
+
+    def __init__(self, fields: Document) -> None:
+        super().__init__(fields["detail"])
+        self.fields = fields
+
+
 def report(problem: BaseException, code: pathlib.Path, with_message: bool) -> Document:
     """What a worker leaves for the service. A launch command may give the two different releases."""
+    if isinstance(problem, Reported):
+        return problem.fields
     problem = isinstance(problem, RankFailed) and problem.refusal or problem
     setback = _setback(problem)
     fields = {"detail": describe(problem, code, with_message), "temporary": bool(setback)}
@@ -64,7 +74,7 @@ def describe(problem: BaseException, code: pathlib.Path, with_message: bool) -> 
 
 def is_temporary(problem: BaseException) -> bool:
     """Whether the network, the disk or the GPU has failed, so that a new process may succeed."""
-    return _setback(problem) is not None
+    return bool(problem.fields["temporary"] if isinstance(problem, Reported) else _setback(problem))
 
 
 def _setback(problem: BaseException) -> str | None:

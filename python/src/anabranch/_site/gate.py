@@ -10,6 +10,7 @@ from anabranch._apps import signatures
 from anabranch._base.documents import Document
 from anabranch._protocol.privacy._schemes import BETWEEN_SITES
 from anabranch._site import answered
+from anabranch._site.confined import sandbox
 from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.offers import Offer
 from anabranch._site.policy import site_rules
@@ -65,6 +66,9 @@ def objection(offer: Offer, config: SiteConfig, folder: SiteFolder, given: Docum
                                        sites=len(offer.sites or ())):
         return Status("refused", refusal.cause[:MAX_CHARACTERS], refusal.remedy[:MAX_CHARACTERS],
                       code=refusal.code)
+    if offer.has_app and config.sandbox.is_required and sandbox.obstacle():
+        return Status("refused", "the site runs apps only in a sandbox, which its machine does not provide",
+                      "ask the site to make bubblewrap available, or leave this site out", code="permission")
     # Removing the last permission must not free the runs that have begun under it.
     needs_permission = config.permissions or any(
         entry["permission"] for entry in answered.entries(folder, offer))

@@ -28,17 +28,23 @@ SCAN_SECONDS = 5  # between two looks at a run's files, or twenty times as long 
 
 
 def note_inputs(run: pathlib.Path, datasets: Collection[str], read_at: float,
-                rows: int | None = None) -> None:
+                rows: int | None = None, packages: Mapping[str, str] | None = None) -> None:
     """For the run's process. It only informs, so a full disk must not fail the run over it.
 
     read_at: when it began to read the datasets, in seconds since 1970
     rows: only if the server learns them from this site anyway
+    packages: those of the app's process, if the run has one
     """
-    versions = {name: getattr(sys.modules.get(name), "__version__", None) for name in PACKAGES}
     fields = {"datasets": sorted(datasets), "readAt": read_at, "rows": rows, "release": installed_version(),
-              "packages": {name: str(version) for name, version in versions.items() if version}}
+              "packages": packages or package_versions()}
     with contextlib.suppress(OSError, AnabranchError), replacing(run / INPUTS, durable=False) as stream:
         stream.write(documents.encode(fields))
+
+
+def package_versions() -> dict[str, str]:
+    """Of the packages that this process has imported."""
+    versions = {name: getattr(sys.modules.get(name), "__version__", None) for name in PACKAGES}
+    return {name: str(version) for name, version in versions.items() if version}
 
 
 def stored(run: pathlib.Path) -> Document:

@@ -10,6 +10,7 @@ from anabranch._apps.archive import Archive
 from anabranch._base.presence import exists
 from anabranch._base.printable import printable
 from anabranch._site import study_approvals
+from anabranch._site.confined import sandbox
 from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.gate import (
     UNAPPROVED,
@@ -25,8 +26,6 @@ from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.run_summary import summary
 from anabranch._site.site_folder import SiteFolder
 from anabranch.errors import AnabranchError
-
-UNCONFINED = "Approved code is not sandboxed: it can read and send whatever this user can."
 
 
 def pending(config: SiteConfig, folder: SiteFolder, command: str) -> Iterator[str]:
@@ -118,7 +117,8 @@ def _code(offers: list[Offer], config: SiteConfig, folder: SiteFolder, command: 
         yield f"Changes since the approved version {approved.sha256}:"
         yield f"(To see the whole of that version: {command} review {approved.sha256})"
     yield from difference(approved, archive) if approved else listing(archive)
-    yield from ("", UNCONFINED, f"  {command} approve {code}", f"  {command} reject {code}", "")
+    yield from ("", sandbox.statement(config.sandbox), f"  {command} approve {code}",
+                f"  {command} reject {code}", "")
 
 
 def baseline(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Archive | None:

@@ -21,6 +21,7 @@ from anabranch._base.os_errors import os_reason
 from anabranch._base.presence import exists
 from anabranch._base.setbacks import DEVICE, UNCLEAR
 from anabranch._site import watchdog
+from anabranch._site.confined.folders import AppFolders
 from anabranch._site.gate import Status
 from anabranch._site.kept_workers import KeptWorker, KeptWorkers
 from anabranch._site.process_tree import ProcessTree
@@ -40,7 +41,8 @@ CANNOT_WRITE = 75  # the status of a worker that cannot even report its failure
 PROBE_BYTES = 64 << 10
 STOP_SECONDS = 3
 # Copies of the model and the site's own sums, which nothing needs after the run.
-_CACHES = "block-*", "download-*", "residual-*", "update-*", "initial", "answers.bin"
+_CACHES = ("block-*", "download-*", "residual-*", "update-*", "initial", "answers.bin",
+           "app/initial", "blocks/*")
 
 
 def cannot_write(reason: str) -> str:
@@ -141,8 +143,11 @@ class RunProcess:
                 self.setback, self._crashes, self._retries, self._doubts = "", 0, 0, []
             self._rounds = rounds
 
-    def start(self, archive: Archive | None, config: WorkerConfig) -> None:
-        """Unpacks the verified archive anew, so that nothing else can be in its folder."""
+    def start(self, archive: Archive | None, config: WorkerConfig, hidden: documents.Document) -> None:
+        """Unpacks the verified archive anew, so that nothing else can be in its folder.
+
+        hidden: as in `AppFolders`
+        """
         for name in "work", "launch":
             make_private_folder(self.folder / name)
         self._tidy()
@@ -150,6 +155,7 @@ class RunProcess:
             held_files.remove(file)
         if archive:
             archive.unpack(self.folder / "code")
+            AppFolders(self.folder).prepare(hidden)
         dataclasses.replace(config, holds_round=self._retries < HOLDING_RETRIES).write(self.folder)
         self.config = config
         self._lease = open(self.folder / f"lease-{secrets.token_hex(8)}", "a")
@@ -161,10 +167,12 @@ class RunProcess:
         if self._kept:
             self._kept.end_idle(0)  # this run may need their memory
         lease = self._lease.name
-        command = [*(config.launch or [sys.executable]), "-m", watchdog.WORKER, str(self.folder), lease]
+        # The sandbox must enclose all ranks, so with one the worker runs the launch command.
+        launch = config.launch if config.sandbox is None else ()
+        command = [*(launch or [sys.executable]), "-m", watchdog.WORKER, str(self.folder), lease]
         with self.log.open("ab") as log:
             try:
-                # `python -m` imports from its current folder, so the worker changes to `work` only later.
+                # `python -m` imports from its current folder, so an app changes to `work` only later.
                 self._process = ProcessTree(command, cwd=self.folder / "launch", stdin=subprocess.DEVNULL,
                                             stdout=log, stderr=log, env=worker_environment(lease))
             except OSError as problem:
@@ -261,7 +269,8 @@ class RunProcess:
                     file.unlink()
 
     def _tidy(self) -> None:
-        held_files.discard_folder(self.folder / "code")
+        for name in "code", "scratch":
+            held_files.discard_folder(self.folder / name)
         for file in [*self.folder.glob("failure-*"), *self.folder.glob("lease-*")]:
             with contextlib.suppress(OSError):
                 file.unlink()

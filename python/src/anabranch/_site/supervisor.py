@@ -19,6 +19,7 @@ from anabranch._base.presence import exists
 from anabranch._protocol.transport.token_source import named_callback
 from anabranch._questions.disclosure import answered_rows
 from anabranch._site import answered, consent, copies, restores, site_sets
+from anabranch._site.confined import sandbox
 from anabranch._site.gate import (
     CONSENT,
     FINISHED,
@@ -229,8 +230,10 @@ class Supervisor:
         if starts or process.is_running:
             self._note(offer, needs_approval(offer, config, disclosure), permission, list(data))
             consent.clear(disclosure, offer, self._folder)
+        if starts and offer.has_app and config.sandbox.is_on and wanted.sandbox is None:
+            self._say(f"run {offer.id} ({offer.app}) has no sandbox, because {sandbox.obstacle()}")
         if starts:
-            process.start(self._archives[offer.code] if offer.has_app else None, wanted)
+            process.start(self._archives[offer.code] if offer.has_app else None, wanted, self._hidden(config))
         if offer.shared and offer.state == "finished":
             process.announce_completion()
         if process.setback:
@@ -310,7 +313,18 @@ class Supervisor:
             token_callback=named_callback(), place=self.place,
             max_memory=config.max_memory, launch=config.launch, share_errors=config.share_errors,
             shared_run=f"{offer.uid}/{offer.task}/{offer.input}/{offer.code}" if offer.shared else None,
-            turn=offer.shared.turn if offer.shared else None)
+            turn=offer.shared.turn if offer.shared else None,
+            sandbox=vars(config.sandbox) if offer.has_app and sandbox.confines(config.sandbox) else None,
+            secret_variables=[each.password_variable for each in config.queries.values()
+                              if each.password_variable])
+
+    def _hidden(self, config: SiteConfig) -> Document:
+        """What a sandbox hides, even in a folder that it shows."""
+        secrets = (self._folder.path, self._invitation, self._folder.journal.parent, config.file,
+                   (named_callback() or "").rpartition(":")[0],
+                   *(query.password_file for query in config.queries.values()))
+        return {"secrets": [str(path) for path in secrets if path],
+                "data": list(map(str, config.data.values()))}
 
     def close(self) -> None:
         for process in self._processes.values():

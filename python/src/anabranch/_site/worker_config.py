@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import dataclasses
+import os
 import pathlib
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -27,6 +28,8 @@ class WorkerConfig:
     refused: the cause and the remedy for each analysis of a study that site.yaml does not permit
     subsets: the file of remembered subsets
     place: from `copies.place_of`
+    sandbox: what site.yaml adds to the sandbox of the run's app; None if there is no sandbox
+    secret_variables: those of the environment that an app does not get
     holds_round: whether the round waits while the site retries after an error
     shared_run: if the run shares a job, a text that tells it and its question from all others
     turn: in that job, as the offer has it; None once the server has all sums
@@ -54,6 +57,8 @@ class WorkerConfig:
     place: str = ""
     max_memory: int | None = None
     launch: Sequence[str] = ()
+    sandbox: Document | None = None
+    secret_variables: Sequence[str] = ()
     share_errors: bool = False
     holds_round: bool = False
     shared_run: str | None = None
@@ -72,9 +77,26 @@ class WorkerConfig:
     def paths(self) -> dict[str, pathlib.Path]:
         return {name: pathlib.Path(path) for name, path in self.data.items()}
 
+    @property
+    def app_data(self) -> list[str]:
+        """The paths that the run's app reads itself. An analysis gets its columns from the worker."""
+        return [] if self.task == "analysis" else list(self.data.values())
+
     def may_continue_as(self, wanted: WorkerConfig) -> bool:
         """Whether a process that was started with this configuration need not restart."""
         return _permits(vars(self), vars(wanted), _CONFIG)
+
+
+def is_first_rank() -> bool:
+    return os.environ.get("RANK", "0") == "0"
+
+
+def leave_ranks() -> bool:
+    """For a task that needs only one process. Returns whether this is that one."""
+    is_first = is_first_rank()
+    for name in "RANK", "LOCAL_RANK", "WORLD_SIZE":
+        os.environ.pop(name, None)
+    return is_first
 
 
 # Whether the new value permits all that the old one did. Any change of another key restarts the process.
@@ -86,6 +108,7 @@ _FLOOR: Rules = {
 _CONFIG: Rules = {
     "data": lambda old, new: old.items() <= new.items(),
     "floor": lambda old, new: _permits(old, new, _FLOOR),
+    "secret_variables": lambda old, new: True,
     "share_errors": lambda old, new: new,
     "turn": lambda old, new: new is None}
 

@@ -14,6 +14,7 @@ from anabranch._commands.site_runs import MAX_REASON
 from anabranch._commands.site_status import status_of
 from anabranch._questions.studies.stored import is_study
 from anabranch._site import review, study_approvals
+from anabranch._site.confined import sandbox
 from anabranch._site.offers import Offer
 from anabranch._site.past_runs import all_runs
 from anabranch._site.pending import CODE, KEYS, Pending
@@ -82,7 +83,8 @@ def _card(decision: Pending, config: SiteConfig, folder: SiteFolder) -> Iterator
         if approved:
             yield _loader(f"code/{decision.id}", "Show all code")
         yield tag("p",
-                  f"{review.UNCONFINED} The approval holds for every run with the SHA-256 {decision.id}.",
+                  f"{sandbox.statement(config.sandbox)} The approval holds for every run with the SHA-256 "
+                  f"{decision.id}.",
                   class_="note")
         yield _form("approve", decision.id, "Approve the code", _promise("I have read the code"))
         yield _form("reject", decision.id, "Reject the code")

@@ -122,7 +122,7 @@ class Client:
         self._incarnation: int | None = None
         self._manifest: Fields | None = None
         self._manifest_digest = b""
-        self._blocks = BlockCache(state.folder)
+        self._blocks = BlockCache(state.downloads)
         self._directions = topics._directions = PublishedDirections(state.folder, PATIENCE)
         self._encoding_notices = EncodingNotices(state, self._protector._warn_once)
         self._writer = UpdateWriter(self.me, topics, state, self.uplink.signer, self._protector,
@@ -199,7 +199,7 @@ class Client:
                 del news[:-1]
             moved = self.state.enter_run(start, news[-1])
             if moved:
-                self._older, self._blocks = None, BlockCache(self.state.folder)
+                self._older, self._blocks = None, BlockCache(self.state.downloads)
                 self.listener.say(
                     f"'{self.topics.federation}' is a new federation, so {self.me} starts with empty state. The state "
                     f"of the earlier one was moved to {moved}; any privacy budget spent there stays spent")
@@ -231,7 +231,7 @@ class Client:
         self.state.enter_run(start, newest)
         self._receipts.close()
         self._open = self._awaited = self._sat_out = self._reusable = None
-        self._blocks = BlockCache(self.state.folder)
+        self._blocks = BlockCache(self.state.downloads)
         self._writer.forget_lost_rounds()
         self._session, self.check_ins = OwnSession(self.me, self.state.session), CheckIns()
         self.uplink.reconnect()
@@ -508,7 +508,7 @@ class Client:
             if self._writer.can_repeat(announcement):
                 self._repeat(announcement, manifest)
                 return
-            method, parameters = requested(plan, self._methods)
+            method, parameters = self._method_for(plan)
             self._protector.admit(plan, self.state.samples)
             self._writer.admit(announcement, manifest)
             if pooled_count.is_asked(plan):
@@ -573,21 +573,23 @@ class Client:
         low_rank = (LowRankEncoder(terms, manifest, self._directions_of(announcement, manifest))
                     if terms else None)
         encoder = UpdateEncoder(self.me, plan, manifest)
-        task, run = {**announcement, "plan": plan}, None
-        if not needs_run(method, isinstance(self.trainer, MethodTrainer), self.listener.say):
-            trained = self.trainer.train(task, manifest, received, encoder)
-        elif isinstance(self.trainer, MethodTrainer):
-            kept = self._method_store.load(method, announcement)
-            run = MethodRun(method, parameters, task, self.state.samples, kept)
-            trained = self.trainer.train_with(run, task, manifest, received, encoder)
-        else:
-            raise AnabranchError(f"the client method '{method.name}' needs a trainer with train_with")
+        trained, run = self._call_trainer(method, parameters, {**announcement, "plan": plan}, manifest,
+                                          received, encoder)
         self.state.samples = self.state.samples or int(trained.metrics.get("samples", 0))
         if not self.state.samples:
             raise SitOut("the rows that were trained on could not be counted: pass samples=")
         tensors = self.trainer.trained_tensors() if hasattr(self.trainer, "trained_tensors") else None
         return _Work(frozen.first_plan(plan), plan["assignment"], trained, received, run, encoder.method,
                      tensors, low_rank)
+
+    def _method_for(self, plan: Fields) -> tuple[ClientMethod, Mapping[str, float]]:
+        return requested(plan, self._methods)
+
+    def _call_trainer(self, method: ClientMethod, parameters: Mapping[str, float], task: Fields,
+                      manifest: Fields, received: Vectors, encoder: UpdateEncoder
+                      ) -> tuple[Trained, MethodRun | None]:
+        return train_with_method(self.trainer, method, parameters, self._method_store, task, manifest, received,
+                                 encoder, self.state, self.listener.say)
 
     def _directions_of(self, announcement: Fields, manifest: Fields) -> Callable[[int], bytes]:
         return self._directions.of_plan(self.topics, announcement, manifest, self._protector._warn_once)
@@ -606,6 +608,19 @@ class Client:
             self._handler.close()
         self._receipts.close()
         self.uplink.close()
+
+
+def train_with_method(trainer: Trainer, method: ClientMethod, parameters: Mapping[str, float],
+                      store: MethodStore, announcement: Fields, manifest: Fields, received: Vectors,
+                      encoder: UpdateEncoder, state: State, say: Callable[[str], None]
+                      ) -> tuple[Trained, MethodRun | None]:
+    """Trains one round, between the hooks of the method if it has any."""
+    if not needs_run(method, isinstance(trainer, MethodTrainer), say):
+        return trainer.train(announcement, manifest, received, encoder), None
+    if not isinstance(trainer, MethodTrainer):
+        raise AnabranchError(f"the client method '{method.name}' needs a trainer with train_with")
+    run = MethodRun(method, parameters, announcement, state.samples, store.load(method, announcement))
+    return trainer.train_with(run, announcement, manifest, received, encoder), run
 
 
 def by_block(left_out: Mapping[int, Vector], segments: list[Fields], like: Vectors) -> dict[int, Vector]:

@@ -13,11 +13,13 @@ from anabranch.errors import Away
 LARGE = 1 << 20  # elements; copying fewer is faster than asking the broker
 
 
-def early_manifest(topics: Topics, model: Model) -> Fields | None:
-    """The current manifest. None if the model has no large frozen base, or the broker cannot tell now."""
+def has_large_base(model: Model) -> bool:
     shapes = model.shapes()
-    if sum(math.prod(shapes[name]) for name in model.frozen()) < LARGE:
-        return None
+    return sum(math.prod(shapes[name]) for name in model.frozen()) >= LARGE
+
+
+def current_manifest(topics: Topics) -> Fields | None:
+    """None if the broker cannot tell now."""
     try:
         with topics.announcements() as plans:
             newest = plans.poll(0)

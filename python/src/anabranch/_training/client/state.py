@@ -110,6 +110,11 @@ class State:
             self._lock.close()
             raise
 
+    @property
+    def downloads(self) -> pathlib.Path:
+        """The folder for the versions of the model."""
+        return self.folder
+
     def _take_up(self, who: Fields) -> None:
         stored = self._read() if self.resumed else who
         if any(stored[name] != expected for name, expected in who.items()):
@@ -200,7 +205,7 @@ class State:
         """
         self._keep_run(self.run._replace(rollbacks=AFTER_RESTORE))
         training_folder.forget(self.folder / "training")
-        for file in [*self.folder.glob("block-*"), *self.folder.glob("download-*.partial")]:
+        for file in [*self.downloads.glob("block-*"), *self.downloads.glob("download-*.partial")]:
             with contextlib.suppress(OSError):  # Windows keeps a mapped file, and the cache verifies it
                 file.unlink()
         self.pending, self._answered, self._residual = None, None, {}

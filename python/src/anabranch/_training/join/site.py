@@ -17,6 +17,7 @@ from anabranch._protocol.privacy._disclosure import require_rows
 from anabranch._protocol.transport.console import Console
 from anabranch._protocol.transport.topics import Topics
 from anabranch._protocol.wire.notices import Notice
+from anabranch._protocol.wire.records import Fields
 from anabranch._training.agreement.digests import SchemaDigests
 from anabranch._training.agreement.peers import Peers
 from anabranch._training.agreement.schema_check import SchemaCheck
@@ -25,7 +26,7 @@ from anabranch._training.budget import build, site_budget
 from anabranch._training.builtin import BUILT_IN
 from anabranch._training.client.alone import Alone
 from anabranch._training.client.client import Client
-from anabranch._training.client.early_manifest import early_manifest
+from anabranch._training.client.early_manifest import current_manifest, has_large_base
 from anabranch._training.client.external_base import ExternalBase
 from anabranch._training.client.persisted import PREFIX
 from anabranch._training.client.rounded_steps import RoundedSteps
@@ -61,6 +62,7 @@ class Backend(NamedTuple):
     connect: Callable[[], Topics]
     client: type[Client]
     take_part: Callable[[Client, Training, Console, int | None], bool] = take_part
+    manifest: Callable[[Topics], Fields | None] = current_manifest
 
 
 class Site:
@@ -109,7 +111,7 @@ class Site:
                 self._invited.federation, console, options.evaluate, options.metric, self._invited.client)
             stack.enter_context(in_use(training.model))
             topics = backend.connect()
-            self._prepare(topics)
+            self._prepare(lambda: backend.manifest(topics))
             stack.callback(self._alone.close)
             client = backend.client(self._invited, topics, self._state, training, console, self._memory,
                                     options.floor, self._methods)
@@ -137,7 +139,7 @@ class Site:
         if warning or notice.kind == "UNTRAINED":
             self._console.warned = notice.message
 
-    def _prepare(self, topics: Topics) -> None:
+    def _prepare(self, read_manifest: Callable[[], Fields | None]) -> None:
         training, options, test, base = self._training, self._options, self._test, ExternalBase()
         training.extensions += [base, Stages(training.warn)]
         self._schema = SchemaCheck(self._data, test, self.peers, training.warn)
@@ -146,7 +148,8 @@ class Site:
                                 RoundedSteps(training.model, training.calls, training.warn)]
         score = None if test is None else lambda assignment: training.score_silently(assignment).value
         training.extensions.append(RoundingCheck(training.model, score, self._given, training.say))
-        manifest = early_manifest(topics, training.model) if callable(test) or not self._samples else None
+        tries_functions = callable(test) or not self._samples
+        manifest = read_manifest() if tries_functions and has_large_base(training.model) else None
         if manifest:
             base.prepare(training.model, manifest)
         training.reports_untrained = True

@@ -29,6 +29,11 @@ class MethodSegments:
         self._values = {name: as_floats(array.ravel()) for name, array in values.items()}
         self._silent, self.grid = silent, grid
 
+    @property
+    def replaces(self) -> bool:
+        """Whether `values` changes anything."""
+        return bool(self._values)
+
     def _overlaps(self, segment: Fields) -> Iterator[tuple[str, slice, slice]]:
         """Each tensor in a segment, with the range that they share: in the tensor, and in the segment."""
         places, begin = self._places.get(segment["block"], []), segment["offset"]
