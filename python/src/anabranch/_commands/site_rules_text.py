@@ -6,6 +6,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
+from anabranch._site.confined import sandbox
 from anabranch._site.policy.site_config import SiteConfig
 
 
@@ -15,6 +16,7 @@ def rules_of(config: SiteConfig) -> Iterator[str]:
     rows, metrics = config.privacy["min_rows"], config.privacy["metrics"]
     yield f"privacy.min_rows is {rows}{' (the default)' * (rows == 1)}."
     yield from _cells(config)
+    yield sandbox.statement(config.sandbox)
     yield ("All metrics may be sent." if metrics is None
            else f"The only metrics that may be sent are {', '.join(metrics) or 'those of the protocol'}.")
     yield ("The server gets the names, types, units and declared categories of the permitted columns, and "
