@@ -10,7 +10,7 @@ import numpy as np
 import pytest
 from consortium import table_of
 from memory_cluster import MemoryCluster
-from test_sandbox_live import ARRAYS, STAGED
+from test_sandbox_live import ARRAYS
 
 import anabranch
 from anabranch._apps.archive import Archive
@@ -39,6 +39,35 @@ def read(self, *place):
     return np.full(place[3] - place[2], 1e-3 if is_first else 100, "f4") * (place[0] == "new")
 
 LocalTrainer._read, LocalTrainer._unrounded = read, lambda self, plan: []
+"""
+STAGED = """
+import os
+import numpy as np
+import torch
+import anabranch
+
+def make_model(extra):
+    return torch.nn.Sequential(torch.nn.Linear(3, 8), torch.nn.Tanh(), torch.nn.Linear(8, 8), torch.nn.Tanh(),
+                               torch.nn.Linear(8, 2))
+
+def publish_options(extra):
+    return {"example": torch.zeros(20, 3)} | ({"stages": 2} if extra["staged"] == "yes" else {})
+
+def load_data(paths, extra):
+    if "WORLD_SIZE" in os.environ:
+        torch.distributed.init_process_group("gloo")
+    table = torch.from_numpy(np.load(paths["table"]))
+    return {"data": (table[:, :-1], (table[:, -1] > 0).long())}
+
+def fit(model, ask, x, y):
+    if "WORLD_SIZE" in os.environ:
+        model = torch.nn.parallel.DistributedDataParallel(model)
+    optimizer = torch.optim.SGD(model.parameters(), 0.1)
+    if ask.noise_multiplier:
+        return anabranch.dp_sgd(model, ask, optimizer, (x, y), torch.nn.functional.cross_entropy)
+    optimizer.zero_grad()
+    torch.nn.functional.cross_entropy(model(x), y).backward()
+    optimizer.step()
 """
 SCORING = """
 import numpy as np
@@ -72,9 +101,12 @@ class Job:
         cluster = self.cluster
         for number in 1, 2, 3:
             vectors = {block: each * np.float32(0.9) for block, each in cluster.vectors().items()}
+            stages = cluster.manifest["stages"] or [{"trainBlocks": list(vectors), "holdBlocks": []}]
+            stage = (number - 1) % len(stages)
+            assignment = {key: stages[stage][key] for key in ("trainBlocks", "holdBlocks")}
             cluster.announce(vectors, plan={
                 "planId": number, "previousPlanId": 0, "round": number, "cohort": ["anna"], "seed": number,
-                "assignment": {"trainBlocks": list(range(len(cluster.manifest["blocks"])))}, "grids": [],
+                "assignment": {**assignment, "stage": stage + 1}, "grids": [],
                 "training": {"epochs": 1, "batchSize": 20, "learningRate": 0.05, **self.training},
                 "encoding": self.encoding, "durationMillis": 1000, "maxSamples": 1000})
             client._train(cluster.latest)
@@ -115,9 +147,9 @@ def in_a_worker(job, folder, source, extra, **more):
         runs.take_part(INVITE, folder / "run", config, SharedFloor(journal=folder / "releases"))
 
 
-def case(name, source, training, encoding=DENSE, tier=pytest.mark.full, dtype="f4", **more):
-    return pytest.param(source, training, encoding, {"dtype": dtype, "staged": "no"}, more,
-                        id=name, marks=tier)
+def case(name, source, training, encoding=DENSE, tier=pytest.mark.full, dtype="f4", staged="no", **more):
+    return pytest.param(source, training, encoding, {"dtype": dtype, "staged": staged}, more, id=name,
+                        marks=tier)
 
 
 @pytest.mark.parametrize(("source", "training", "encoding", "extra", "more"), [
@@ -126,6 +158,7 @@ def case(name, source, training, encoding=DENSE, tier=pytest.mark.full, dtype="f
     case("scaffold", ARRAYS, {"extra": {"training.method": "scaffold"}}),
     case("personal model", ARRAYS, {"extra": {"training.method": "personal-residual"}}, TOP_K),
     case("lookahead", ARRAYS, {"extra": {"anabranch.lookahead": "true"}, "proximal": 0.1}, TOP_K),
+    case("stages", STAGED, {}, staged="yes"),
     case("max_memory", STAGED, {}, max_memory=300 << 20),
     case("torchrun", STAGED, {}, launch=TORCHRUN)])
 def test_the_updates_and_the_models_have_the_same_bits(request, tmp_path, source, training, encoding, extra,
@@ -159,6 +192,17 @@ def test_the_worker_clips_and_charges_an_update_whatever_the_app_does(request, t
              for update in job.sent]
     assert norms == pytest.approx([0.1] * 3, rel=0.01)
     assert (tmp_path / "releases").read_text().count(";") == 3
+
+
+@pytest.mark.full
+def test_the_worker_records_what_dp_sgd_spends(request, tmp_path):
+    pytest.importorskip("opacus")
+    extra = {"staged": "no"}
+    noise = {"by": "TRAINING", "multiplier": 1, "clip": 1, "honest": 1, "epsilon": 0, "delta": 1e-5}
+    with imported(Archive.of({"app.py": STAGED})) as module:
+        job = Job(request, AppCode(module, extra, 1), {"noise": noise, "steps": 2}, DENSE)
+    in_a_worker(job, tmp_path, STAGED, extra)
+    assert (tmp_path / "releases").read_text() == f"\n{20 / len(table_of('anna'))} 1.0 2.0;" * 3
 
 
 @pytest.mark.full

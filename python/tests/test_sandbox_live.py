@@ -9,7 +9,6 @@ import sys
 import numpy as np
 import pytest
 from consortium import Consortium, write_app
-from safetensors.numpy import load_file
 
 from anabranch._apps.folder import AppFolder
 from anabranch._simulation.app import simulate_app
@@ -56,35 +55,6 @@ def fit(model, ask, x, y):
         for name, gradient in ask.adjust(gradients).items():
             model[name] -= ask.learning_rate * gradient
 """
-STAGED = """
-import os
-import numpy as np
-import torch
-import anabranch
-
-def make_model(extra):
-    return torch.nn.Sequential(torch.nn.Linear(3, 8), torch.nn.Tanh(), torch.nn.Linear(8, 8), torch.nn.Tanh(),
-                               torch.nn.Linear(8, 2))
-
-def publish_options(extra):
-    return {"example": torch.zeros(20, 3)} | ({"stages": 2} if extra["staged"] == "yes" else {})
-
-def load_data(paths, extra):
-    if "WORLD_SIZE" in os.environ:
-        torch.distributed.init_process_group("gloo")
-    table = torch.from_numpy(np.load(paths["table"]))
-    return {"data": (table[:, :-1], (table[:, -1] > 0).long())}
-
-def fit(model, ask, x, y):
-    if "WORLD_SIZE" in os.environ:
-        model = torch.nn.parallel.DistributedDataParallel(model)
-    optimizer = torch.optim.SGD(model.parameters(), 0.1)
-    if ask.noise_multiplier:
-        return anabranch.dp_sgd(model, ask, optimizer, (x, y), torch.nn.functional.cross_entropy)
-    optimizer.zero_grad()
-    torch.nn.functional.cross_entropy(model(x), y).backward()
-    optimizer.step()
-"""
 SETTINGS = """
 round.limit: 4
 protection.kind: plain
@@ -97,13 +67,10 @@ def study(tmp_path_factory):
     with Consortium(tmp_path_factory.mktemp("confined")) as study:
         study.serve()
         study.arrays = write_app(study.folder / "arrays", ARRAYS, SETTINGS)
-        study.staged = write_app(study.folder / "staged", STAGED,
-                                 "round.limit: 3\nprotection.kind: plain\ntraining.extra: {staged: 'no'}\n")
         for site in SITES:
             study.invite(site)
             study.start_site(site, "sandbox: true\n")
-            for app in study.arrays, study.staged:
-                study.command(site, "site", "approve", AppFolder(app).archive.sha256)
+            study.command(site, "site", "approve", AppFolder(study.arrays).archive.sha256)
         yield study
 
 
@@ -111,13 +78,12 @@ def saved(study, site, run, name):
     return study.until(lambda: next(study.home(site).glob(f"site-state/runs/{run.id}-*/{name}"), None))
 
 
-def require_simulated_bits(study, app, run, settings, sites=SITES):
+def require_simulated_bits(study, app, run, settings):
     assert (run := study.ended(run)).state == "finished", run.reason
-    for site, simulated in simulate_app(app, [study.home(site) for site in sites], settings).items():
+    for site, simulated in simulate_app(app, [study.home(site) for site in SITES], settings).items():
         saved(study, site, run, "finished.json")
         for name, model in ("model.npz", simulated.model), ("personal.npz", simulated.personal):
-            tensors = model.state_dict() if hasattr(model, "state_dict") else model or {}
-            for key, values in tensors.items():
+            for key, values in (model or {}).items():
                 with np.load(saved(study, site, run, name)) as found:
                     np.testing.assert_array_equal(found[key], values)
 
@@ -148,19 +114,3 @@ def descendants(pid):
     for child in pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split():
         yield int(child)
         yield from descendants(child)
-
-
-def test_stages_give_the_simulated_bits(study):
-    pytest.importorskip("torch")
-    settings = {"training.extra.staged": "yes", "schedule.blocks": "round-robin"}
-    run = study.runs.submit(study.staged, settings, sites=["north"])
-    require_simulated_bits(study, study.staged, run, settings, ["north"])
-
-
-def test_the_worker_records_what_dp_sgd_spends(study):
-    pytest.importorskip("opacus")
-    run = study.ended(study.runs.submit(
-        study.staged, {"noise.by": "training", "noise.multiplier": 1.0, "noise.clip": 1.0}, sites=["south"]))
-    assert run.state == "finished", run.reason
-    assert all(np.isfinite(each).all() for each in load_file(run.model_file()).values())
-    assert next(study.home("south").glob("xdg/**/releases")).read_text().count(";") == 3

@@ -83,6 +83,7 @@ def command(config: WorkerConfig, folders: AppFolders, inner: Sequence[str]) -> 
     others = [path for path in hidden["data"]
               if not any(_real(path).is_relative_to(_real(each)) for each in data)]
     # Of two entries for one path, the later one holds.
+    wanted: list[tuple[str, Sequence[str | Path]]]
     wanted = [(READ, [*_matching(SYSTEM), *_python(), *_programs(inner), *granted["read"]]),
               (WRITE, granted["write"]), (DEVICE, [*_matching(GPUS), *granted["devices"]]),
               (HIDE, [*hidden["secrets"], *others]),
