@@ -145,7 +145,9 @@ class Project:
             source, inside = volume.split(":", 1)
             is_bound = source.startswith("./")
             mounts[inside] = REPOSITORY / source if is_bound else self._folder / f"volume-{source}"
-            if not is_bound and not mounts[inside].exists():
+            if is_bound:  # bubblewrap would create a folder that only root can enter
+                image.mkdir(os.path.dirname(inside))
+            elif not mounts[inside].exists():
                 # A new volume takes its owner and files from the image, or else belongs to root.
                 run("cp", "-a", image.mkdir(inside), mounts[inside])
         namespace = self._namespace(image.root.name)
