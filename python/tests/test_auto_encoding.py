@@ -2,7 +2,9 @@
 """`encoding.preset: auto` in simulations and in submitted runs."""
 
 import contextlib
+import pathlib
 import re
+import shutil
 
 import numpy as np
 import pytest
@@ -14,6 +16,8 @@ from test_simulate_low_rank import wander
 from test_site_faults import Study
 
 from anabranch._apps.folder import AppFolder
+from anabranch._commands.run_notes import encoding_facts
+from anabranch._researcher.run import read_run
 from anabranch._training.model.model import model_of
 from anabranch._training.model.outline import outline_of
 
@@ -35,7 +39,11 @@ def fit(model, ask, table):
     layer = model["layer"]
     layer -= 0.3 * (layer - np.random.default_rng(len(table)).normal(size=layer.shape))
 """
-SETTINGS = "round.limit: 5\nencoding.preset: auto\ntraining.extra: {outputs: 100, inputs: 700}\n"
+SETTINGS = """round.limit: 5
+encoding.preset: auto
+protection.kind: masked
+training.extra: {outputs: 100, inputs: 700}
+"""
 
 
 @pytest.mark.skipif(not torch, reason="needs torch")
@@ -44,6 +52,14 @@ def test_the_outline_marks_what_is_not_sent_and_has_no_buffers():
     module[0].requires_grad_(False)
 
     assert outline_of(model_of(module), ["2.bias"]) == "-8x4,-8,8,8,2x8,-2"
+
+
+def test_a_stored_choice_stays_readable(tmp_path):
+    shutil.copytree(pathlib.Path(__file__).parent / "fixtures/auto-encoding-1/run-store", tmp_path / "store")
+    run = read_run(tmp_path / "store/1")
+
+    assert run.settings["encoding.preset"] == "bounded-error(0.25)"
+    assert encoding_facts(run)["encoding"].endswith("because the sites' rates are not known")
 
 
 @pytest.mark.full
@@ -110,7 +126,7 @@ def test_a_slow_link_gets_advice_and_then_informs_the_choice(study):
     study.relay.bytes_per_second = 400_000
     try:
         dense = study.ended(study.runs.submit(study.app, {
-            "encoding.preset": "dense-f32", "training.extra.outputs": 600, "round.limit": 5}))
+            "encoding.preset": "dense-f32", "training.extra.outputs": 600, "round.limit": 2}))
     finally:
         study.relay.bytes_per_second = None
     auto = study.runs.submit(study.app)
