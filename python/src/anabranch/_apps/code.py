@@ -22,6 +22,7 @@ from anabranch._base.devices import release_cached_memory
 from anabranch._base.documents import Document
 from anabranch._base.randomness import seeded
 from anabranch._base.shareable import ShareableError, is_literal
+from anabranch._protocol.wire.features import users_extras
 from anabranch._questions.totals.summary import frame_for_app, require_all_numbers
 from anabranch._training.loop.ask import Ask
 from anabranch.errors import AnabranchError
@@ -79,7 +80,7 @@ class AppCode:
         for function in FUNCTIONS:
             if not callable(getattr(module, function.partition("(")[0], None)):
                 raise ShareableError(f"{MAIN} must define {function}; see docs/apps.md")
-        self._module, self._extra, self._seed = module, dict(extra), seed
+        self._module, self._extra, self._seed = module, users_extras(dict(extra)), seed
         self._statistics = statistics
         self.datasets: set[str] = set()  # that load_data has asked for
         declared = [each for name in ("make_model", "load_data") if (each := self._parameter(name))]

@@ -31,7 +31,7 @@ from anabranch._commands.totals_options import (
     print_statistics,
     read_cohort,
 )
-from anabranch._researcher import comparison
+from anabranch._researcher import baselines, comparison
 from anabranch._researcher.audit_rows import printed_rows
 from anabranch._researcher.client import VARIABLE, Runs
 from anabranch._researcher.manager import is_serving
@@ -78,6 +78,8 @@ def _parser() -> argparse.ArgumentParser:
     analyze.add_argument("--app", metavar="APP", help="for the kind app, the app that defines the analysis")
     evaluate = add(_evaluate, "have the sites score models, and wait for the result", takes_run=False)
     evaluate.add_argument("models", metavar="MODEL", nargs="+", help="RUN, RUN:best, or a .safetensors file")
+    evaluate.add_argument("--baselines", action="store_true",
+                          help="also score models that each site trains alone, or fine-tunes")
     evaluate.add_argument("--app", metavar="APP", help="the app that builds the model of a .safetensors file")
     evaluate.add_argument("--dataset", metavar="NAME",
                           help="the table on which to score an analysis (default: test)")
@@ -168,6 +170,15 @@ def _repeat(runs: Runs, given: Given) -> None:
 def _evaluate(runs: Runs, given: Given) -> None:
     submitted = []
     for model in given.models:
+        if given.baselines:
+            if not model.isdecimal() or given.app or given.statistics or given.dataset:
+                raise AnabranchError("--baselines takes the ids of training runs, and no --app, "
+                                     "--statistics or --dataset")
+            for each in runs.submit_baselines(int(model), settings=dict(given.set), name=given.name,
+                                              sites=_chosen_sites(given), tags=dict(given.tag)):
+                submitted.append(each)
+                say(f"run {each.id} evaluates {each.start_from}")
+            continue
         # Beside files, the model of a run keeps its own app.
         own = any(map(os.path.isfile, given.models)) and not os.path.isfile(model)
         settings = {key: value for key, value in given.set if not (own and key.startswith(EXTRA))}
@@ -236,6 +247,9 @@ def _show(runs: Runs, given: Given) -> None:
         print_rows(comparison.rounds(run), "csv")
     else:
         describe(run)
+        if run.task == "training" and (compared := baselines.evaluations_of(run, runs.list())):
+            print()
+            _print_results(runs, compared, "table")
     sys.exit(int(given.wait and run.state != "finished"))
 
 

@@ -48,7 +48,7 @@ lazy from anabranch._questions.studies.stored import is_study
 lazy from anabranch._questions.totals.prepared_query import query_of
 lazy from anabranch._questions.totals.query import Numeric
 lazy from anabranch._questions.totals.summary import as_frame, layout_difference
-lazy from anabranch._researcher import analyses, audit_record, comparison, tracking
+lazy from anabranch._researcher import analyses, audit_record, baselines, comparison, tracking
 lazy from anabranch._researcher.channel import Unanswered
 lazy from anabranch._researcher.export import export_folder, require_new
 lazy from anabranch._researcher.older_questions import ask_again
@@ -169,6 +169,13 @@ class Runs:
         run = self.show(earlier)
         return run, Weights(f"{run.id}:{version or 'final'}", run.model_file(version or "final"))
 
+    def _evaluated(self, name: object) -> Weights:
+        """Like `_model`, but also for a baseline."""
+        if not baselines.is_baseline(name):
+            return self._model(name)[1]
+        run, _, baseline = str(name).partition(":")
+        return baselines.weights_of(self.show(run), baseline, self._evaluated)
+
     def _with_statistics(self, app: App, run: Run | int | None, origin: Run | None) -> App:
         """origin: the run that has trained the model"""
         if run is None:
@@ -262,7 +269,8 @@ class Runs:
 
         Args:
             model: A run, which stands for its final model, a string such as "3:best", or a safetensors file.
-                The run may also be an analysis of the kind "glm" or "boosting".
+                The run may also be an analysis of the kind "glm" or "boosting". "3:alone" and "3:tuned" are
+                the baselines of `Runs.submit_baselines`.
             app: The folder of the app that builds the model. A file needs it; a run has its own.
             statistics: A finished statistics run for the app. The default is the one that the model's run
                 used.
@@ -295,7 +303,12 @@ class Runs:
                     FittedModel.of(analysis_of(found), found["fit"]), str(run.id), dataset or "test", given))
             if app is None:
                 self._require_trust(run)
-            weights, code = self._model(model)[1], App.of_run(run)
+            weights, code = self._evaluated(model), App.of_run(run)
+            if baselines.is_baseline(model):
+                if app is not None:
+                    raise AnabranchError(f"{model} is trained by the app of run {run.id}, and takes no other")
+                code = baselines.app_of(run, str(model).partition(":")[2])
+                sites = baselines.sites_of(run) if sites is None else sites
         elif os.path.isfile(str(model)):
             weights = Weights(os.path.basename(str(model)), pathlib.Path(str(model)))
         else:
@@ -311,6 +324,41 @@ class Runs:
             raise AnabranchError(f"{model} has only weights: name the app that builds its model (--app)")
         code = self._with_statistics(code, statistics, run)
         return self.show(self._submission(sites, name, tags).evaluation(code, weights, given))
+
+    def submit_baselines(self, run: Run | int, *, settings: Mapping[str, object] | None = None,
+                         sites: Iterable[str] | None = None, name: str | None = None,
+                         tags: Mapping[str, object] | None = None) -> builtins.list[Run]:
+        """Queues three evaluations that compare a run's final model with two baselines.
+
+        For "alone", each site trains the initial model by itself, for as many rounds as the run has. For
+        "tuned", it trains the final model for one more round. Only scores leave the sites.
+
+        Args:
+            run: A training run that has ended, or its id.
+            settings: Keys of federation.yaml for the evaluations.
+            sites: The names of the sites that take part. The default is those of the run.
+            name: A name by which to recognize the evaluations, of up to 100 characters.
+            tags: Up to 20 tags, as a dict whose values become text.
+
+        Returns:
+            The new runs, which `Runs.evaluation` takes.
+        """
+        found = self.show(run)
+        self._evaluated(f"{found.id}:{baselines.ALONE}")  # any error comes before a run is queued
+        sites = baselines.sites_of(found) if sites is None else sites
+        chosen = sites if isinstance(sites, str) else [*sites]
+        return [self.submit_evaluation(f"{found.id}:{each}", settings=settings, sites=chosen, name=name,
+                                       tags=tags) for each in baselines.COMPARED]
+
+    def baselines(self, run: Run | int) -> Any:
+        """Returns the scores of a run's final model and its baselines, as `Runs.evaluation` does.
+
+        The DataFrame is empty until an evaluation of `Runs.submit_baselines` has finished.
+
+        Args:
+            run: A training run, or its id.
+        """
+        return self.evaluation(baselines.evaluations_of(self.show(run), self.list()))
 
     def evaluation(self, runs: Iterable[Run | int] | Run | int) -> Any:
         """Waits for evaluation runs, and returns a pandas DataFrame of models by sites.
@@ -488,8 +536,7 @@ class Runs:
             raise AnabranchError(f"run {run.id} has no site {', '.join(unknown)}")
         sites = [name for name in documents.read(run.folder / "run.json")["sites"]
                  if name not in absent and run.sites[name]["state"] != "left out"]
-        return self.show(ask_again(run, self._submission(sites, run.name, run.tags),
-                                   lambda label: self._model(label)[1]))
+        return self.show(ask_again(run, self._submission(sites, run.name, run.tags), self._evaluated))
 
     def drain(self, *, undo: bool = False) -> None:
         """Returns once no run has a job, so that Flink, Kafka or the server can be maintained.
@@ -562,7 +609,8 @@ class Runs:
             for name in FILES:
                 if found.state in ENDED or not name.endswith(".safetensors"):  # as in export_folder
                     found._file(name)  # fetches a researcher's copy, and records the operator's read
-            export_folder(found, result, target)
+            compared = baselines.evaluations_of(found, self.list()) if found.task == "training" else []
+            export_folder(found, result, target, [self._decoded(each, each.task) for each in compared])
             for note in result.get("notes", ()):  # its CSV files have no place for them
                 warnings.warn(note, AnabranchWarning, stacklevel=2)
             if found.state not in ENDED:

@@ -7,14 +7,14 @@ import contextlib
 import pathlib
 import secrets
 import shutil
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._base.presence import exists
 from anabranch._researcher.run import ENDED, Run
 from anabranch.errors import AnabranchError
-lazy from anabranch._researcher import analyses, comparison
+lazy from anabranch._researcher import analyses, baselines, comparison
 lazy from anabranch._researcher.report import write_report
 
 
@@ -39,8 +39,9 @@ def new_folder(target: pathlib.Path) -> Iterator[pathlib.Path]:
     draft.rmdir()
 
 
-def export_folder(run: Run, result: Document, target: pathlib.Path) -> None:
-    """result: empty unless the run has a decoded one"""
+def export_folder(run: Run, result: Document, target: pathlib.Path, compared: Sequence[Document] = ()
+                  ) -> None:
+    """result: empty unless the run has a decoded one. compared: those of its model and its baselines"""
     unfinished = ["checkpoints", "*.unfinished", *([] if run.state in ENDED else ["*.safetensors"])]
     with new_folder(target) as draft:
         shutil.copytree(run.folder, draft, dirs_exist_ok=True, ignore=shutil.ignore_patterns(*unfinished))
@@ -49,4 +50,6 @@ def export_folder(run: Run, result: Document, target: pathlib.Path) -> None:
             documents.write(draft / "result.json", result)
         if result and run.task == "analysis":
             analyses.export_beside(result, draft)
+        if compared:
+            documents.write(draft / baselines.FILE, {"evaluations": compared})
         write_report(draft, run, comparison.rounds(run))

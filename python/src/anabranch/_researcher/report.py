@@ -15,7 +15,7 @@ from anabranch._base.presence import exists
 from anabranch._base.tabulation import Lines, lines_of, table_cell
 from anabranch._protocol.privacy._schemes import in_words, scheme_of
 from anabranch._questions.studies.stored import FOLDER, is_study
-from anabranch._researcher import comparison, provenance
+from anabranch._researcher import baselines, comparison, provenance
 from anabranch._researcher.comparison import Row
 from anabranch._researcher.run import Run, explanation
 from anabranch._researcher.scores import is_spared_in, main_metrics, rollbacks_text, score_text
@@ -57,7 +57,7 @@ def write_report(folder: pathlib.Path, run: Run, rounds: Sequence[Row], site: st
              "<h2>Results</h2>", *(_training(run, rounds, site) if run.task == "training"
                                    else _study(folder, result) if is_study(result) and "error" not in result
                                    else _result(run.task, result)),
-             "<h2>Settings</h2>", _settings(run)]
+             *_baselines(folder / baselines.FILE), "<h2>Settings</h2>", _settings(run)]
     page = (f'<!DOCTYPE html>\n<html lang="en">\n<meta charset="utf-8">\n<title>{_text(title)}</title>\n'
             f"<style>{STYLE}\n</style>\n" + "\n".join(filter(None, parts)) + "\n</html>\n")
     (folder / FILE).write_text(page, "utf-8")
@@ -141,6 +141,17 @@ def _training(run: Run, rounds: Sequence[Row], site: str | None) -> list[str]:
             _note(f"These are {source}. A held-out score describes the version that its round started from. "
                   "For the final model's score, evaluate the run."),
             _note("The scores of versions that a rollback has undone are left out.") if run.rollbacks else ""]
+
+
+def _baselines(file: pathlib.Path) -> list[str]:
+    if not exists(file):
+        return []
+    results = documents.read(file)["evaluations"]
+    rows = [dict(each["row"]) for each in results]
+    measures = dict.fromkeys(name for row in rows for name, value in row.items() if _is_number(value))
+    table = [{"measure": name, **{row["model"]: row.get(name) for row in rows}} for name in measures]
+    return ["<h2>Baselines</h2>", _table(lines_of(table), STUDY_ROWS),
+            *(_note(note) for each in results for note in each["notes"])]
 
 
 def _is_number(value: object) -> bool:

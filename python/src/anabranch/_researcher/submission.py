@@ -27,6 +27,7 @@ from anabranch._questions.analyses import own_analysis
 from anabranch._questions.analyses.definition import VERSION, Analysis
 from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.rows import Rows
+from anabranch._questions.evaluations import baselines
 from anabranch._questions.studies.definition import Evaluation, Study
 from anabranch._questions.totals.exchange import (
     MAX_SITES,
@@ -49,6 +50,8 @@ from anabranch.publish import _publish
 
 MAX_INPUT_BYTES = 800 << 10
 OF_ROUNDS = {"round.deadline", "round.max-deadline", "kafka.keep-updates"}
+OF_LOCAL_TRAINING = {f"training.{name}" for name in (
+    "epochs", "steps", "batch-size", "learning-rate", "momentum", "mask-absent-labels")}
 
 
 class App(NamedTuple):
@@ -74,8 +77,10 @@ class App(NamedTuple):
 
 
 class Weights(NamedTuple):
+    """file: None for those with which the app builds its model"""
+
     label: str
-    file: pathlib.Path
+    file: pathlib.Path | None
 
 
 class _Members(NamedTuple):
@@ -179,6 +184,8 @@ class Submission:
 
     def evaluation(self, app: App, weights: Weights, settings: Mapping[str, object]) -> int:
         own = {key: value for key, value in app.settings.items() if key.startswith(EXTRA) or key == "seed"}
+        if EXTRA + baselines.ROUNDS in own:
+            own |= {key: value for key, value in app.settings.items() if key in OF_LOCAL_TRAINING}
         own |= settings_of_question(settings)
         members = self._members("evaluation", own)
         created = self._created("evaluation", app.name, own, app.statistics, app, weights.label)
@@ -187,7 +194,8 @@ class Submission:
             if options.get("local"):
                 raise AnabranchError("this app keeps tensors at each site (local), so its shared weights "
                                      "alone are no model. Set evaluation.every in the training run instead")
-            load_weights(model, weights.file, weights.label, (), whole=True)
+            if weights.file:
+                load_weights(model, weights.file, weights.label, (), whole=True)
             publish_totals(where, model, options.get("base", "kafka"), members.can_stream)
         return run.id
 
@@ -256,7 +264,7 @@ def _initial_model(app: App, weights: Weights | None, run: _Draft) -> Iterator[t
     """Yields the model, and the options with which it is published."""
     with _code(app, run) as code:
         model, options = code.make_model(), code.publish_options()
-        if weights:
+        if weights and weights.file:
             load_weights(model, weights.file, weights.label, options.get("local", ()))
         with seeded(int(run.effective_settings["seed"])):
             model = model_of(built(model))

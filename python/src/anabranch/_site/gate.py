@@ -9,6 +9,7 @@ from typing import NamedTuple
 from anabranch._apps import signatures
 from anabranch._base.documents import Document
 from anabranch._protocol.privacy._schemes import BETWEEN_SITES
+from anabranch._questions.evaluations import baselines
 from anabranch._site import answered
 from anabranch._site.confined import sandbox
 from anabranch._site.consent import Disclosure, disclosure_of
@@ -69,6 +70,10 @@ def objection(offer: Offer, config: SiteConfig, folder: SiteFolder, given: Docum
     if offer.has_app and config.sandbox.is_required and sandbox.obstacle():
         return Status("refused", "the site runs apps only in a sandbox, which its machine does not provide",
                       "ask the site to make bubblewrap available, or leave this site out", code="permission")
+    if (baselines.ROUNDS in offer.extra and config.permissions
+            and not site_rules.fitting(config, site_rules.Use(site_rules.TRAINING), offer.submitter)):
+        return Status("refused", "a baseline trains on the site's data, which no permission covers",
+                      "ask the site to permit training, or leave this site out", code="permission")
     # Removing the last permission must not free the runs that have begun under it.
     needs_permission = config.permissions or any(
         entry["permission"] for entry in answered.entries(folder, offer))

@@ -18,6 +18,7 @@ from anabranch._protocol.storage.vector_file import VectorFile
 from anabranch._protocol.wire.notices import Notice
 from anabranch._protocol.wire.records import Fields
 from anabranch._questions.evaluations.app_models import scored
+from anabranch._questions.evaluations.baselines import Baseline
 from anabranch._site.confined.channel import RETURN, AppEnd
 from anabranch._site.confined.folders import AppFolders
 from anabranch._training.client.client import train_with_method
@@ -84,6 +85,7 @@ class LocalTrainer:
     """Takes the place of the `Client` in a `Site`, which sets the attributes that a client has.
 
     counts: the names of the metrics that are numbers of rows
+    baseline: what an evaluation trains before it scores
     """
 
     on_notice: Callable[[Notice], None]
@@ -93,7 +95,8 @@ class LocalTrainer:
     newest = None  # a standing site keeps the final version, not the best one
 
     def __init__(self, channel: AppEnd, folders: AppFolders, site: str, methods: Iterable[ClientMethod],
-                 counts: set[str]) -> None:
+                 counts: set[str], baseline: Baseline | None = None) -> None:
+        self._baseline = baseline
         self._channel, self._folders, self._site, self._counts = channel, folders, site, counts
         self._given, self._store = methods, MethodStore(folders.state)
         self._round: _Round | None = None
@@ -118,6 +121,7 @@ class LocalTrainer:
 
     def _serve(self, _client: object, training: Training, console: SiteConsole, _rounds: object) -> bool:
         self._training, self._console, self._methods = training, console, by_name(self._given)
+        self._rows = self._state.samples  # in an evaluation, the worker's facts replace them by 1
         serving = {name: self._after_facts(getattr(self, f"_{name}")) for name in CALLS}
         return bool(self._channel.call(RETURN, self._state.samples, serving=serving))
 
@@ -184,7 +188,12 @@ class LocalTrainer:
         return self._training.evaluate(plan, self._vectors(files))
 
     def _outcomes(self, plan: Fields, files: Files) -> Fields:
-        return vars(scored(self._training, plan, self._vectors(files), self._counts))
+        received = self._vectors(files)
+        if self._baseline:
+            rows = self._rows if self._rows > 1 else self.count_samples("the baseline")
+            self._baseline.train(self._training, plan, received, rows)
+            received = {}
+        return vars(scored(self._training, plan, received, self._counts))
 
     def _read(self, which: str, block: int, begin: int, end: int) -> Vector:
         vectors = self._own if which == "own" else getattr(self._current.trained, which)

@@ -22,6 +22,7 @@ from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.privacy._shared_floor import SharedFloor
 from anabranch._questions.analyses import own_analysis
 from anabranch._questions.evaluations.app_models import floor_of_sums, noting_counts
+from anabranch._questions.evaluations.baselines import Baseline, rounds_in
 from anabranch._site import analysis_runs, failure, provenance, working_folder
 from anabranch._site.confined import denials, final_models
 from anabranch._site.confined.channel import RETURN, AppEnd
@@ -85,22 +86,24 @@ def _train(channel: AppEnd, folders: AppFolders, config: WorkerConfig, site: str
     """Also for an evaluation."""
     trains, counts = config.task == "training", set[str]()
     code = AppCode(import_app(folders.code), config.extra, config.seed, config.input)
-    options = code.load_data(config.paths, trains)
+    rounds = None if trains else rounds_in(config.extra)
+    options = code.load_data(config.paths, trains or bool(rounds))
     if is_first:
         channel.call("inputs", code.datasets, provenance.package_versions())
     floor: Any = SharedFloor(**config.floor, journal=pathlib.Path(), shows_own=config.shows_own)
+    baseline = Baseline(rounds, floor.min_rows) if rounds else None
     if not trains:
         floor = floor_of_sums(floor)
-        options["evaluate"] = options["evaluate"] and noting_counts(options["evaluate"], counts)
+        options["evaluate"] = options.get("evaluate") and noting_counts(options["evaluate"], counts)
     data, options["methods"] = options.pop("data", None), options.get("methods", ())
-    trainer = LocalTrainer(channel, folders, site, options["methods"], counts)
+    trainer = LocalTrainer(channel, folders, site, options["methods"], counts, baseline)
 
     @contextlib.contextmanager
     def opening() -> Generator[Backend]:
         yield trainer.backend()
 
     result = run_site(Invitation(config.federation, client=site), code.make_model,
-                      code.fit if trains else None, data,
+                      code.fit if trains or baseline else None, data,
                       SiteOptions(floor=floor, alone=False, max_memory=config.max_memory, **options),
                       opening())
     if is_first and trains:

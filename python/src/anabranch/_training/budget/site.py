@@ -116,7 +116,7 @@ class Budget(SiteExtension):
         self._caches = Caches(self._model.module)
         self._scorer = Scorer(self.guard, self._model, self._caches)
         training.extensions.append(self)
-        training.call = self._call
+        training.call, training.as_baseline = self._call, self.baseline
         if callable(test):
             self._scorer.measure_function(lambda: test(self._model.module))
         elif test is not None:

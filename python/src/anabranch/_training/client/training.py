@@ -57,6 +57,7 @@ class Revertible(Protocol):
 class Training:
     """Trains a user's model by her loop.
 
+    as_baseline: runs the training of a baseline; a memory budget replaces it, and may return None instead
     beside: gives further metrics, before a version is measured
     call: runs the user's code, given its name; a memory budget replaces it
     extensions: their hooks are called in this order
@@ -71,6 +72,7 @@ class Training:
         self.model, self._fit, self._test = model, fit, test
         self._state, self._federation, self._console = state, federation, console
         self._evaluate, self._metric = evaluate, metric
+        self.as_baseline: Callable[[Callable[[], bool]], bool | None] = lambda train: train()
         self.beside: Callable[[], dict[str, float]] = dict
         self.call: Callable[[str, Callable[[], Any]], Any] = lambda what, function: function()
         self._layout: Layout | None = None

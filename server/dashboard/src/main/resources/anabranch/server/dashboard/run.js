@@ -15,7 +15,18 @@ function protectionOf({ settings }) {
   return settings["protection.scheme"] === "between-sites" ? "masks between sites" : "unmasking servers";
 }
 
+/** As `evaluations_of` in the Python package: a training run's final model beside its baselines. */
+async function loadBaselines(run) {
+  const labels = ["final", "alone", "tuned"].map(name => `${run.id}:${name}`);
+  const found = (await d3.json(`${ROOT}runs/overview`)).runs.filter(each =>
+    each.task === "evaluation" && each.state === "FINISHED" && each.code === run.code && labels.includes(each.from));
+  await loadResults(found);
+  const sitesOf = each => results.get(each?.id)?.sites?.join(), sites = sitesOf(found.findLast(each => each.from !== labels[0]));
+  return sites ? labels.flatMap(label => found.findLast(each => each.from === label && sitesOf(each) === sites) ?? []) : [];
+}
+
 globalThis.runPage = {
+  baselines: [],
   run: null,
   question: null,
 
@@ -24,7 +35,8 @@ globalThis.runPage = {
     this.run = await d3.json(`${ROOT}runs/${id}/summary`);
     if (this.run.task !== "training") this.question ??= await d3.json(`${ROOT}runs/${id}/question`).catch(unreadable);
     await loadResults([this.run]);
-    return JSON.stringify([this.run, results.get(this.run.id)?.problem, isDecoded(this.run)]);
+    if (this.run.task === "training" && this.run.endedAt) this.baselines = await loadBaselines(this.run);
+    return JSON.stringify([this.run, this.baselines, results.get(this.run.id)?.problem, isDecoded(this.run)]);
   },
 
   /** The job knows a site only by its check-in. The run also knows why one is absent. */
@@ -54,7 +66,7 @@ globalThis.runPage = {
     this.drawButtons(run);
     this.drawPanels(run);
     this.drawSummary(run);
-    drawResults(run.task === "training" ? [] : [run]);
+    drawResults(run.task === "training" ? this.baselines : [run]);
   },
 
   /** Shows only those that have content for this kind of run, in its state. */
