@@ -11,6 +11,7 @@ from test_pair_masks import manifest_of, plan_for, sites_of  # noqa: F401
 from anabranch._protocol.privacy import hidden, masks, ring_words
 from anabranch._protocol.privacy.keys import KeyStream, derive
 from anabranch._protocol.privacy.masked_parameters import RUN, MaskedParameters
+from anabranch._protocol.transport.transfer import upload_bytes
 from anabranch._training.client import outbox
 
 WEIGHTS = 6, 40, 41, 50_000
@@ -136,4 +137,6 @@ def test_a_large_update_is_masked_while_its_records_are_written(sites_of, monkey
     monkeypatch.setattr(outbox, "IN_MEMORY_BYTES", 0)
     monkeypatch.setattr(outbox.Spool, "append", lambda *_: pytest.fail("a segment was spooled"))
     sites = sites_of(manifest=manifest_of(6))
-    assert len(sites[0].answer(asked(sites, code, 6))) == records
+    assert len(sites[0].answer(announcement := asked(sites, code, 6))) == records
+    assert upload_bytes(announcement["plan"], sites[0].manifest) == pytest.approx(
+        sum(sites[0].state.pending.lengths), rel=0.01)

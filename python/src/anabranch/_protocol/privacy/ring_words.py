@@ -26,6 +26,7 @@ from anabranch._protocol.privacy.masked_parameters import (
     MaskedParameters,
 )
 from anabranch._protocol.privacy.masked_parameters import is_asked as has_wide_parameters
+from anabranch._protocol.privacy.masked_parameters import value_bits as wide_bits
 from anabranch._protocol.wire.features import PREFIX
 from anabranch._protocol.wire.records import Fields
 from anabranch.errors import SitOut
@@ -44,6 +45,12 @@ def is_asked(plan: Fields, segment: Fields) -> bool:
 
 def is_scaled(plan: Fields) -> bool:
     return bool(plan["training"]["extra"].get(WORDS) == "scaled")
+
+
+def value_bits(plan: Fields, segment: Fields) -> int:
+    """The bits of a parameter, if the plan has steps for all large segments or for none."""
+    has_steps = is_scaled(plan) and plan["training"]["extra"].get(STEPS, "").strip("A=")
+    return SCALED_BITS if has_steps and is_asked(plan, segment) else wide_bits(segment)
 
 
 def encoding_of(plan: Fields, segment: Fields) -> MaskedParameters:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Mapping
 from anabranch._base.schedule import Backoff
 from anabranch._protocol.codec._bounded_error import error_of
 from anabranch._protocol.codec._shared_low_rank import CHECK_WORDS, Terms
-from anabranch._protocol.privacy import masked_parameters
+from anabranch._protocol.privacy import masked_parameters, ring_words
 from anabranch._protocol.transport.console import amount
 from anabranch._protocol.transport.upload_pace import SLOW, UploadPace
 from anabranch._protocol.wire import block_marks
@@ -273,7 +273,7 @@ def upload_bytes(plan: Fields, manifest: Fields) -> int:
     if error := error_of(encoding):
         return int(elements * math.log2(1 / error) / 8)
     bits = VALUE_BITS.get(encoding["value"], encoding["bits"])
-    widths = (masked_parameters.value_bits(each) if masked_parameters.is_asked(plan, each) else bits
+    widths = (ring_words.value_bits(plan, each) if masked_parameters.is_asked(plan, each) else bits
               for each in segments)
     return int(encoding["fraction"] * math.sumprod((each["length"] for each in segments), widths) / 8)
 
