@@ -172,6 +172,17 @@ def test_an_empty_list_of_columns_permits_none(hospital, empty):
     assert [status.state for status in hospital.statuses()] == ["refused"] * 2
 
 
+def test_a_baseline_needs_one_permission_for_training_and_evaluation(hospital):
+    apart = permission(**TRAINS), permission("renal", datasets="[labs]", columns="all", kinds="[evaluation]")
+    hospital.configure(*apart)
+    hospital.site.offer(approved=True, submitter="alice", task="evaluation",
+                        extra={"anabranch.baseline": "1-3"})
+    status, = hospital.statuses()
+    assert status.state == "refused" and "both training and evaluation" in str(status)
+    hospital.configure(*apart, permission("both", columns="all", kinds="[training, evaluation]"))
+    assert hospital.statuses() == [RUNNING] and list(hospital.started[0]["data"]) == ["train"]
+
+
 def test_a_permission_does_not_replace_the_approval_of_code(hospital):
     hospital.configure(permission(**TRAINS), more="analyses_need_approval: true")
     code = hospital.site.offer(submitter="alice")

@@ -70,10 +70,10 @@ def objection(offer: Offer, config: SiteConfig, folder: SiteFolder, given: Docum
     if offer.has_app and config.sandbox.is_required and sandbox.obstacle():
         return Status("refused", "the site runs apps only in a sandbox, which its machine does not provide",
                       "ask the site to make bubblewrap available, or leave this site out", code="permission")
-    if (baselines.ROUNDS in offer.extra and config.permissions
-            and not site_rules.fitting(config, site_rules.Use(site_rules.TRAINING), offer.submitter)):
-        return Status("refused", "a baseline trains on the site's data, which no permission covers",
-                      "ask the site to permit training, or leave this site out", code="permission")
+    if baselines.ROUNDS in offer.extra and config.permissions and not permission_for(
+            offer, given, config, folder):
+        return Status("refused", "a baseline needs one permission for both training and evaluation",
+                      "ask the site to permit both, or leave this site out", code="permission")
     # Removing the last permission must not free the runs that have begun under it.
     needs_permission = config.permissions or any(
         entry["permission"] for entry in answered.entries(folder, offer))
@@ -96,7 +96,8 @@ def permission_for(offer: Offer, given: Document | None, config: SiteConfig, fol
         refused = site_rules.refused_entries(config, given, offer.submitter)
         return _joined([each for name, own in use.entries.items() if name not in refused
                         for each in site_rules.fitting(config, own, offer.submitter)[:1]])
-    fitting = site_rules.fitting(config, use, offer.submitter)
+    fitting = [each for each in site_rules.fitting(config, use, offer.submitter)
+               if baselines.ROUNDS not in offer.extra or site_rules.TRAINING in each.kinds]
     if use.dataset is None and (earlier := answered.entries(folder, offer)) and earlier[-1]["permission"]:
         # Otherwise one model could learn from the datasets of two permissions.
         fitting = ([each for each in fitting if each.name == earlier[-1]["permission"]]
