@@ -35,6 +35,7 @@ nav:
   - For statisticians:
       - Start here: docs/start/statistician.md
       - From raw files to a paper: docs/paper.md
+      - From raw files to a treatment's effect: docs/comparing-treatments.md
       - Descriptive statistics: docs/statistics.md
       - Regression, survival and trees: docs/analyses.md
       - Studies: docs/studies.md
