@@ -63,11 +63,10 @@ class Run:
         open_round: A dict with the "number", "opened_at" and "deadline" of the open round, how many sites
             have "delivered", for how many it is "waiting", and "waiting_for", which has the reason of up to
             20 of those by name. It is None unless a round has been open for two seconds.
-        downloaded_bytes: The bytes of model values that each site has downloaded, by site name. Sites of
-            release 0.3 are missing.
+        downloaded_bytes: The bytes of model values that each site has downloaded, by site name.
         submitter: The name of the researcher who has submitted it, or "operator".
         statistics: The id of the statistics run whose result the app has got, or None.
-        server_releases: The releases of the server that have run it. It is empty for release 0.3.
+        server_releases: The releases of the server that have run it.
         provenance: By site name, a dict with the site's "release", the versions of its "packages", its
             "rows", a keyed digest of its "data", and "data_changed" if that has changed during the run. The
             rows and the digest are None if the site withholds them. "ran_twice" says whether the run has
@@ -78,8 +77,7 @@ class Run:
             may add codes.
         remedy: What to do about `reason`, or None.
         problem: An error after which the server is trying again, or None.
-        completed_rounds: The number of completed rounds. This and the `score` are None until a server newer
-            than release 0.4 has opened the run.
+        completed_rounds: The number of completed rounds, or None if the server has not counted them.
         score: For training, a dict with the "metric", whether "lower_is_better", and the "best" and "last"
             mean of the sites' scores. Each of those has a "value", and the "version" that it describes, which
             is None for the sites' own models or several versions. It is None until a site reports a score.

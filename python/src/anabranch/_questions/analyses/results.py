@@ -302,7 +302,7 @@ class SurvivalResult(AnalysisResult):
         median_intervals: The limits of each median's 95% interval, each of which can be None in the same way.
         logrank: A dict with the "statistic", "df" and "pvalue" of the log-rank test, which is stratified by
             site. It is None unless two groups can be compared.
-        grouped_sites: In a stored result of release 0.5, the names of the sites that have grouped times. Its
+        grouped_sites: In a stored result whose sites have grouped their times, the names of those sites. Its
             table then has the range of the exact curve in the columns "exact_min" and "exact_max".
         error_bounds: In such a result, the most by which each group's curve can differ from the exact one.
         median_bounds: In such a result, the earliest and the latest that each exact median can be, with None
