@@ -185,7 +185,10 @@ class Consortium(contextlib.AbstractContextManager):
         return anabranch.Runs(self.home("operator") / "runs" / "default")
 
     def invite(self, name, *more):
-        self.command("operator", "invite", name, "--output", self.home(name) / "own.invite", *more)
+        """A running server writes only into its own folder. Any other place would cost a further JVM."""
+        written = self.home("operator") / "new.invite"
+        self.command("operator", "invite", name, "--output", written, *more)
+        written.replace(self.home(name) / "own.invite")
 
     def start_site(self, name, config=""):
         np.save(self.home(name) / "table.npy", table_of(name))

@@ -14,7 +14,7 @@ import subprocess
 import sys
 import threading
 from collections.abc import Iterator
-from typing import Any, NoReturn, cast
+from typing import Any, NoReturn
 
 from anabranch._base import documents
 from anabranch._base.documents import Document
@@ -59,15 +59,17 @@ class AppProcess(contextlib.AbstractContextManager["AppProcess"]):
         options: Any = {"cwd": self.folders.launch,
                         "env": {name: value for name, value in os.environ.items() if name not in withheld}}
         self._socket: socket.socket | None = None
+        self._process: subprocess.Popen[bytes]
+        self._streams: tuple[Any, Any]
         if sys.platform == "win32":
             self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                              **options)
-            self._streams = cast(Any, (self._process.stdout, self._process.stdin))
+            self._streams = self._process.stdout, self._process.stdin
         else:  # torchrun passes on only the standard streams, and the ranks print to the other two
             self._socket, other = socket.socketpair()
             with other:
                 other.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_BYTES)
-                self._process = subprocess.Popen(command, stdin=other, **options)
+                self._process = subprocess.Popen(command, stdin=other.fileno(), **options)
             self._streams = self._socket.makefile("rb"), self._socket.makefile("wb")
             threading.Thread(target=self._hang_up_after_exit, daemon=True).start()
         self._channel = WorkerEnd(*self._streams)
