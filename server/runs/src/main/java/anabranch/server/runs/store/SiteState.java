@@ -2,6 +2,7 @@
 package anabranch.server.runs.store;
 
 import anabranch.protocol.Internal;
+import com.fasterxml.jackson.annotation.JsonIgnore;
 import com.fasterxml.jackson.annotation.JsonInclude;
 import java.util.List;
 import java.util.Optional;
@@ -104,6 +105,7 @@ public record SiteState(
   }
 
   /** Whether it is offline, or has not connected. */
+  @JsonIgnore
   public boolean isAbsent() {
     return is(Kind.OFFLINE) || ABSENT.equals(code);
   }
