@@ -128,7 +128,8 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
     int limit = Math.max(0, Math.min(room, MAX_RECORD_BYTES));
     MemoryRecords records = CompressedBatches.expand(sent, limit).orElse(null);
     int size = (records == null ? sent : records).sizeInBytes();
-    long foreign = records == null || isOversized(topic, records) ? -1 : foreignBytes(user, topic, records);
+    long foreign =
+        records == null || isOversized(topic, records) ? -1 : foreignBytes(user, topic, records);
     traffic.compute(
         user,
         (unused, known) -> {

@@ -33,7 +33,8 @@ class PowerLossITCase {
             .start(output, "tests/power_loss.py", points, "1", size)
             .waitFor();
 
-    assertThat(Files.readString(output)).contains("same model and all %s reports".formatted(points));
+    assertThat(Files.readString(output))
+        .contains("same model and all %s reports".formatted(points));
     assertThat(exitCode).isZero();
   }
 }

@@ -61,7 +61,8 @@ public final class FederationRounds {
     List<SegmentUpdate> update = federation.model().update(federation.config().encoding());
     List<LeanClient> clients =
         IntStream.range(0, wanted.clients())
-            .mapToObj(number -> new LeanClient(federation, testbed.clientConnection(), number, update))
+            .mapToObj(
+                number -> new LeanClient(federation, testbed.clientConnection(), number, update))
             .toList();
     try (RunningJob job =
             testbed.submit(federation, settings.parallelism(), settings.stateBackend());

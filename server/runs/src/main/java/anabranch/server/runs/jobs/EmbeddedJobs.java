@@ -67,7 +67,8 @@ public final class EmbeddedJobs implements RunJobs {
             .on(server.startFlink())
             .prepare();
     try {
-      shared.submit(job.graph(StreamExecutionEnvironment.getExecutionEnvironment(), server.forJob(config)));
+      shared.submit(
+          job.graph(StreamExecutionEnvironment.getExecutionEnvironment(), server.forJob(config)));
     } catch (Exception e) {
       shared.close();
       throw e;
