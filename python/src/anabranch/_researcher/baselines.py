@@ -6,10 +6,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 
 from anabranch._apps.folder import EXTRA
-from anabranch._questions.evaluations.baselines import ROUNDS
 from anabranch._researcher.run import Run
 from anabranch._researcher.scores import overview
 from anabranch.errors import AnabranchError
+lazy from anabranch._questions.evaluations.baselines import ROUNDS
 lazy from anabranch._researcher.submission import App, Weights
 
 ALONE, TUNED = BASELINES = "alone", "tuned"

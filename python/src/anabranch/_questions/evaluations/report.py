@@ -46,7 +46,9 @@ def report(found: Document, sites: Sequence[str], model: object, dataset: str | 
         for key, label in _BINARY.items():
             row += [[label, result[key]], *interval(key, label)]
     if dataset is not None:
-        row += [["dataset", dataset], *[["score", "R²"]] * ("heldOutScore" in means)]
+        row.append(["dataset", dataset])
+        if "heldOutScore" in means:
+            row.append(["score", "R²"])
     return result | {"row": row}
 
 
