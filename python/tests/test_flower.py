@@ -9,6 +9,7 @@ import unittest
 from unittest import mock
 
 import numpy as np
+import pytest
 
 from anabranch._training.loop.ask import Ask
 from anabranch.errors import AnabranchError
@@ -44,6 +45,7 @@ def counting_app():
     return app
 
 
+@pytest.mark.full
 class SiteTest(unittest.TestCase):
     def setUp(self):
         folder = tempfile.TemporaryDirectory()

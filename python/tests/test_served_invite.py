@@ -12,7 +12,7 @@ from test_simulate import built
 
 from anabranch import Invitation
 
-pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(built()), reason="needs the jars")]
+pytestmark = [pytest.mark.full, pytest.mark.skipif(bool(built()), reason="needs the jars")]
 WITHOUT_JAVA = "env", "JAVA_HOME=nowhere", *THIS
 
 

@@ -5,6 +5,7 @@ import random
 import unittest
 
 import numpy as np
+import pytest
 from offline_site import needs, optional
 
 from anabranch._training.model.model import model_of
@@ -220,6 +221,7 @@ class PlainModulesTest(Case):
 
 
 @needs("torch", "timm")
+@pytest.mark.full
 class VisionModelsTest(Case):
     def setUp(self):
         super().setUp()

@@ -7,6 +7,7 @@ import itertools
 import numpy as np
 import pytest
 from analysis_sites import added, defined, fitted, pd, pooled, run, seats
+from tiers import size
 
 from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._protocol.privacy import exact_sums
@@ -75,9 +76,10 @@ def test_a_tree_has_the_best_splits_that_pass(limits, passes):
 
 
 @pytest.mark.parametrize("asked", [
-    trees(reg_lambda=0, min_child_weight=0), trees(min_child_weight=9, gamma=2e6), labels(num_boost_round=3),
-    labels(reg_lambda=1e30), labels(min_child_weight=1e30), trees(terms=["died"], outcome="age"),
-    trees(outcome="died", objective="multi:softprob", num_class=3)])
+    trees(reg_lambda=0, min_child_weight=0), labels(num_boost_round=3), *size([], full=[
+        trees(min_child_weight=9, gamma=2e6), labels(reg_lambda=1e30), labels(min_child_weight=1e30),
+        trees(terms=["died"], outcome="age"),
+        trees(outcome="died", objective="multi:softprob", num_class=3)])])
 def test_both_ways_give_the_same_trees(asked):
     assert fitted(study(1), asked)._fit == fitted(study(1), asked, OPEN)._fit
 

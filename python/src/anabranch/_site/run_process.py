@@ -42,7 +42,7 @@ PROBE_BYTES = 64 << 10
 STOP_SECONDS = 3
 # Copies of the model and the site's own sums, which nothing needs after the run.
 _CACHES = ("block-*", "download-*", "residual-*", "update-*", "initial", "answers.bin",
-           "app/initial", "blocks/*")
+           "app/initial", "app/baseline", "blocks/*")
 
 
 def cannot_write(reason: str) -> str:
