@@ -26,7 +26,6 @@ import anabranch.udf.round.feature.RoundFeature;
 import anabranch.udf.round.feature.RoundVersions;
 import anabranch.udf.round.ledger.Notes;
 import anabranch.udf.round.lifecycle.OpenRound;
-import anabranch.udf.round.notice.CompressionAdvice;
 import anabranch.udf.round.notice.NormNotices;
 import anabranch.udf.round.notice.UploadLimits;
 import anabranch.udf.round.update.Contributions;

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-package anabranch.udf.round.notice;
+package anabranch.udf.round;
 
-import anabranch.protocol.Internal;
 import anabranch.protocol.codec.BoundedError;
 import anabranch.protocol.codec.Reference;
 import anabranch.protocol.lowrank.SharedLowRank;
@@ -12,8 +11,6 @@ import anabranch.protocol.message.Plan;
 import anabranch.protocol.message.Protection;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.ModelOutline;
-import anabranch.udf.round.CompressionChoice;
-import anabranch.udf.round.FederationPolicy;
 import anabranch.udf.round.lifecycle.OpenRound;
 import anabranch.udf.round.update.Submission;
 import java.util.Locale;
@@ -22,8 +19,7 @@ import java.util.OptionalDouble;
 import java.util.stream.DoubleStream;
 
 /** Names the setting that would shorten a round in which transfers took much of the time. */
-@Internal
-public final class CompressionAdvice {
+final class CompressionAdvice {
 
   /** The part of a round that a setting must save. */
   private static final double WORTHWHILE = 0.25;
@@ -48,7 +44,7 @@ public final class CompressionAdvice {
    *
    * @param sites how many have checked in
    */
-  public static String note(
+  static String note(
       OpenRound round, FederationPolicy policy, ModelManifest manifest, int sites, long now) {
     Plan plan = round.plan();
     OptionalDouble slowest =
