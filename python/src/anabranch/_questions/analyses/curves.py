@@ -107,9 +107,10 @@ def _weighted(own: Document | None, unweighted: Array, margins: Sequence[float],
     step = np.append(1, curve[0, :-1]) / at_risk[:last]
     unweighted_step = np.cumprod(np.append(1, 1 - events / rows))[:-1] / rows
     censored_doubt, event_doubt = np.sqrt(own["doubts"])[:, :last]
-    margin = np.linalg.norm([
-        margins[:last] * step * own["weight"][:last] / unweighted_step, step * event_doubt,
-        curve[0] * np.cumsum(hazards[:last] / at_risk[:last] * np.append(0, censored_doubt[:-1]))], axis=0)
+    misplaced = margins[:last] * step * own["weight"][:last] / unweighted_step
+    doubt_before = np.append(0, censored_doubt[:-1])
+    by_censoring = curve[0] * np.cumsum(hazards[:last] / at_risk[:last] * doubt_before)
+    margin = np.linalg.norm([misplaced, step * event_doubt, by_censoring], axis=0)
     has_value = _flags(shown, last) & is_close(margin, curve[0] * np.sqrt(variance))
     edges = np.flatnonzero(np.diff(has_value, prepend=False, append=False))
     return curve, margin, edges.reshape(-1, 2).tolist()

@@ -26,11 +26,11 @@ def report(study: Study, outcome: Document, sites: Sequence[str]) -> Document:
     known = {"kind": STUDY, "version": study.version, "sites": sorted(sites), "notes": []}
     if "error" in outcome:
         return known | {"error": outcome["error"]}
-    entries, notes = [], dict[str, list[str]]()  # the analyses by note
+    entries, notes = list[Document](), dict[str, list[str]]()  # the analyses by note
     for name, entry in study.entries.items():
         own, question = outcome["result"][name], entry.question
         if "error" in own:
-            result = {"error": own["error"], "notes": []}
+            result: Document = {"error": own["error"], "notes": []}
         elif isinstance(question, Analysis):
             result = reports.report(question, own, sites)
         elif isinstance(question, Evaluation):

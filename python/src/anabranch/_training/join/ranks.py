@@ -22,11 +22,11 @@ def run_site(invited: Invitation, model: Any, fit: Fit | None, data: Any, option
              opening: AbstractContextManager[Backend], rounds: int | None = None) -> Result:
     """Only the first rank enters `opening`."""
     with meeting(invited, Console(options.quiet).say) as channel:
-        if channel and fit is None:
-            raise AnabranchError("a site that only evaluates is one process: start it without torchrun")
-        if channel and channel.position:
-            return Follower(channel, model, fit, data, options).run()
         if channel:
+            if fit is None:
+                raise AnabranchError("a site that only evaluates is one process: start it without torchrun")
+            if channel.position:
+                return Follower(channel, model, fit, data, options).run()
             return Leader(channel, model, fit, data, options).run(invited, opening, rounds)
         site = Site(invited, model, fit, data, options)
         with opening as backend:
