@@ -139,7 +139,7 @@ class Family:
             return 1.0
         mean, slope, _ = self.means(eta)
         if self.name in ("gaussian", "gamma"):
-            return (slope / mean if self.name == "gamma" else slope) ** 2
+            return np.asarray((slope / mean if self.name == "gamma" else slope) ** 2)
         rest = self._rest(eta, mean) if self.name == "binomial" else 1 + self.alpha * mean
         return np.asarray(slope * slope / (mean * rest))
 
