@@ -15,7 +15,7 @@ from anabranch._site.confined import sandbox
 from anabranch._site.consent import Disclosure, disclosure_of
 from anabranch._site.offers import Offer
 from anabranch._site.policy import site_rules
-from anabranch._site.policy.permissions import Permission
+from anabranch._site.policy.permissions import TRAINING, Permission
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.question_text import is_question
 from anabranch._site.site_folder import SiteFolder
@@ -97,7 +97,7 @@ def permission_for(offer: Offer, given: Document | None, config: SiteConfig, fol
         return _joined([each for name, own in use.entries.items() if name not in refused
                         for each in site_rules.fitting(config, own, offer.submitter)[:1]])
     fitting = [each for each in site_rules.fitting(config, use, offer.submitter)
-               if baselines.ROUNDS not in offer.extra or site_rules.TRAINING in each.kinds]
+               if baselines.ROUNDS not in offer.extra or TRAINING in each.kinds]
     if use.dataset is None and (earlier := answered.entries(folder, offer)) and earlier[-1]["permission"]:
         # Otherwise one model could learn from the datasets of two permissions.
         fitting = ([each for each in fitting if each.name == earlier[-1]["permission"]]
