@@ -217,7 +217,8 @@ def test_a_site_has_no_access_to_the_runs_and_mailboxes_of_others(study):
 def test_the_page_and_the_sites_log_list_its_status_reports(study):
     operator = anabranch.Invitation.read(study.home("operator") / "runs/default/operator.invite")
     reports = [json.loads(record.value) for record in records(operator, mailbox("outbox", "east"))]
-    assert set().union(*reports) == {"format", *names(documented("Records")["status"]["Fields"])}
+    listed = {"format", *names(documented("Records")["status"]["Fields"])}
+    assert set().union(*reports) == listed - {"catalog"}  # this site permits no column
     log = (study.home("east") / "site-state/sent.jsonl").read_text()
     assert all(json.dumps(report["runs"]) in log for report in reports)
 
