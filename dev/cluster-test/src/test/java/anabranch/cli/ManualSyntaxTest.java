@@ -41,6 +41,8 @@ class ManualSyntaxTest {
             .filter(yaml -> !yaml.startsWith("# site.yaml") && !yaml.startsWith("# study.yaml"))
             // A question, or a part of one.
             .filter(yaml -> !yaml.matches("(?s)\\s*(kind|where|derive|summary):.*"))
+            // Only a submitted run or a simulation may say this.
+            .filter(yaml -> !yaml.startsWith("encoding.preset: auto"))
             .toList());
   }
 
