@@ -29,6 +29,11 @@ public record JobListener(String address, Map<String, String> login) {
     login = Map.copyOf(login);
   }
 
+  /** Whether an entry of {@code advertised.listeners} is this listener. */
+  public static boolean isAt(String listener) {
+    return listener.startsWith(NAME + "://127.0.0.1:");
+  }
+
   /** Adds the listener to the configuration of a broker that has logins. */
   static JobListener addTo(Properties broker) {
     int port = FreePort.find();

@@ -5,6 +5,7 @@ import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RosterTopic;
 import anabranch.job.config.FederationConfig;
+import anabranch.kafka.broker.JobListener;
 import anabranch.kafka.topics.RightsState;
 import anabranch.protocol.message.Enrolment;
 import java.util.Collection;
@@ -141,13 +142,14 @@ final class StrangersCheck implements Check {
     }
   }
 
-  /** Listeners whose protocol is PLAINTEXT or SASL_PLAINTEXT. */
+  /** Listeners whose protocol is PLAINTEXT or SASL_PLAINTEXT, except that of the own jobs. */
   private static List<String> openDoors(Config settings) {
     Map<String, String> protocols = new HashMap<>();
     for (String entry : words(settings, "listener.security.protocol.map")) {
       protocols.put(entry.split(":")[0], entry.split(":")[1]);
     }
     return words(settings, "advertised.listeners").stream()
+        .filter(door -> !JobListener.isAt(door))
         .filter(door -> {
           String name = door.split(":")[0];
           return protocols.getOrDefault(name, name).endsWith("PLAINTEXT");
