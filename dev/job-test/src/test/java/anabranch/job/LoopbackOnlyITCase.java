@@ -113,9 +113,10 @@ class LoopbackOnlyITCase {
       assertThat(opened)
           .extracting(InetSocketAddress::getPort)
           .filteredOn(port -> port != federation.webUi().getPort())
-          .as("sites, operator, controller and BLOB server")
-          .hasSize(4)
-          .allMatch(LoopbackOnlyITCase::speaksTls, "speaks TLS");
+          .as("sites, operator, controller and BLOB server with TLS, and the jobs without")
+          .hasSize(5)
+          .filteredOn(port -> speaksTls(port))
+          .hasSize(4);
     }
   }
 
