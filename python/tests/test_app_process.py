@@ -15,10 +15,12 @@ from test_sandbox_live import ARRAYS
 import anabranch
 from anabranch._apps.archive import Archive
 from anabranch._apps.code import AppCode, imported
+from anabranch._base.memory.context import has_budget
 from anabranch._protocol.privacy._shared_floor import SharedFloor
 from anabranch._site.confined import runs, sandbox
 from anabranch._site.confined.folders import AppFolders
 from anabranch._site.confined.process import AppProcess
+from anabranch._site.failure import Reported
 from anabranch._site.policy.sandbox_keys import Sandbox
 from anabranch._site.worker_config import WorkerConfig
 from anabranch._training.client.client import Client
@@ -179,6 +181,22 @@ def test_the_updates_and_the_models_have_the_same_bits(request, tmp_path, source
         for key, values in (model.state_dict() if hasattr(model, "state_dict") else model or {}).items():
             with np.load(file) as saved:
                 np.testing.assert_array_equal(saved[key], values)
+
+
+@pytest.mark.slow
+def test_one_budget_covers_the_worker_and_the_app(request, tmp_path):
+    pytest.importorskip("torch")
+
+    class Growing(Job):
+        def take_part(self, client, rounds):
+            self.has_budget, self.held = has_budget.get(), np.ones(400 << 20, np.uint8)
+            return super().take_part(client, rounds)
+
+    with imported(Archive.of({"app.py": STAGED})) as module:
+        job = Growing(request, AppCode(module, extra := {"staged": "no"}, 1), {}, DENSE)
+        with pytest.raises(Reported, match="max_memory"):
+            in_a_worker(job, tmp_path, STAGED, extra, max_memory=400 << 20)
+    assert job.has_budget and not job.sent
 
 
 @pytest.mark.full

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 import numpy as np
 
 from anabranch._base.memory.allocator import libc, trim, unmapping_from
+from anabranch._base.memory.context import worker_growth
 from anabranch._base.memory.data_limit import DATA_LIMIT
 from anabranch._base.memory.errors import OverBudget, mib
 from anabranch.errors import AnabranchError
@@ -43,8 +44,12 @@ class Meter:
             raise AnabranchError(f"max_memory cannot read /proc/self/statm ({problem.strerror}): mount /proc"
                                  ) from None
         weakref.finalize(self, os.close, self._file)
-        self._baseline = self._resident()
+        self._start = self._resident()
         self.rebase()
+
+    @property
+    def _baseline(self) -> int:
+        return self._start - int(worker_growth.size)
 
     def _resident(self) -> int:
         return int(os.pread(self._file, 128, 0).split()[1]) * PAGE
@@ -54,7 +59,7 @@ class Meter:
         if not self.shared:
             gc.collect()
             trim()
-            self._baseline = min(self._baseline, self._resident())
+            self._start = min(self._start, self._resident())
 
     def used(self) -> int:
         """Bytes above the baseline, including those that the user's code has allocated but not touched."""

@@ -10,6 +10,7 @@ from typing import Any, cast
 
 import numpy as np
 
+from anabranch._base.memory.context import worker_growth
 from anabranch._base.vectors import Array, Sliced, Vector
 from anabranch._protocol.codec import UpdateEncoder
 from anabranch._protocol.codec.lookahead import looks_ahead
@@ -44,8 +45,12 @@ class AppState(State):
 
     def __init__(self, folder: pathlib.Path, channel: AppEnd, facts: Fields) -> None:
         self.folder, self._channel = folder, channel
-        vars(self).update(facts)
+        self.learn(facts)
         complete_archiving(folder)
+
+    def learn(self, facts: Fields) -> None:
+        vars(self).update(facts)
+        worker_growth.size = facts["growth"]
 
     def save(self) -> None:
         self._channel.call("samples", self.samples)
@@ -127,7 +132,7 @@ class LocalTrainer:
 
     def _after_facts(self, handler: Callable[..., Any]) -> Callable[..., Any]:
         def handle(facts: Fields, *arguments: Any) -> Any:
-            vars(self._state).update(facts)
+            self._state.learn(facts)
             return handler(*arguments)
 
         return handle

@@ -13,7 +13,7 @@ import pathlib
 import re
 import shutil
 import tempfile
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from typing import IO, Any, NamedTuple, cast
 
 import numpy as np
@@ -52,10 +52,13 @@ _ADAPTERS = 6  # the only position in the word of digests that cannot depend on 
 
 
 class WorkerState(State):
-    """The app's process has the training's files in a folder of its own."""
+    """The app's process has the training's files in a folder of its own.
 
-    def __init__(self, app: AppProcess, invitation: Invitation) -> None:
-        self._app = app
+    growth: returns the bytes of max_memory that the worker uses
+    """
+
+    def __init__(self, app: AppProcess, invitation: Invitation, growth: Callable[[], int]) -> None:
+        self._app, self._growth = app, growth
         super().__init__(app.folders.state.parent, invitation.federation, invitation.client)
 
     @property
@@ -65,7 +68,7 @@ class WorkerState(State):
     def facts(self) -> Fields:
         """What the app's process needs to know of this state."""
         return {"samples": self.samples, "rounds": self.rounds, "pending": bool(self.pending),
-                "_answered": self._answered}
+                "_answered": self._answered, "growth": self._growth()}
 
     def prepare(self, *arguments: Any, **options: Any) -> Pending:
         pending = super().prepare(*arguments, **options)

@@ -6,12 +6,14 @@ from __future__ import annotations
 import contextlib
 import pathlib
 import re
+import sys
 import time
-from collections.abc import Generator, Mapping
+from collections.abc import Callable, Generator, Mapping
 from typing import Any
 
 import numpy as np
 
+from anabranch._base.memory.context import has_budget
 from anabranch._base.printable import printable
 from anabranch._base.vectors import Array
 from anabranch._protocol.invitation import Invitation
@@ -32,6 +34,7 @@ from anabranch._site.confined.remote_trainer import RemoteClient, RemoteTrainer,
 from anabranch._site.worker_config import WorkerConfig
 from anabranch._training.join.console import SiteConsole
 from anabranch._training.join.rounds import take_part_until_loaded
+lazy from anabranch._base.memory.process import Meter, eager_free
 
 MAX_SCORE_CHARACTERS = 300
 _VERSION = re.compile(r"\d[\w.+!-]{0,39}", re.ASCII)
@@ -57,10 +60,22 @@ def take_part(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig
 
 
 @contextlib.contextmanager
+def _sharing_budget(limit: int | None) -> Generator[Callable[[], int]]:
+    """Yields what measures the worker's growth. The app's process plans for both."""
+    if not limit or sys.platform != "linux":
+        yield lambda: 0
+        return
+    with eager_free(), has_budget.set(True):
+        meter = Meter(limit, shared=False)
+        yield lambda: max(0, meter.used())
+
+
+@contextlib.contextmanager
 def _connected(app: AppProcess, invitation: Invitation, config: WorkerConfig, floor: PrivacyFloor
                ) -> Generator[tuple[RemoteClient, RemoteTrainer]]:
     with contextlib.ExitStack() as stack:
-        state = stack.enter_context(contextlib.closing(WorkerState(app, invitation)))
+        growth = stack.enter_context(_sharing_budget(config.max_memory))
+        state = stack.enter_context(contextlib.closing(WorkerState(app, invitation, growth)))
         topics = Topics(invitation)
         if not config.max_memory:  # a budget's plans leave no room for a consumer during training
             topics.idle_readers = stack.enter_context(contextlib.closing(IdleReaders(topics.cluster)))
