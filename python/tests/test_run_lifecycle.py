@@ -48,6 +48,8 @@ def test_a_run_that_is_suspended_resumed_and_drained_ends_like_an_undisturbed_on
     study.command("operator", "run", "drain")
     assert study.runs.show(run).state == "queued" and study.running_jobs() == []
     study.command("operator", "run", "drain", "--undo")
+    assert [row["action"] for row in study.runs.audit_log() if "drain" in row["action"]] == [
+        "drained", "undrained"]
     for site in SITES:
         (study.home(site) / "go").touch()
 

@@ -113,6 +113,13 @@ public final class AuditLog {
     record(Researcher.OPERATOR, action, run, detail);
   }
 
+  /** The same for the start or the end of a drain. */
+  public void recordDrain(boolean begins) throws IOException {
+    String at = Instant.now().toString();
+    String action = begins ? "drained" : "undrained";
+    append(List.of(new Entry(at, Researcher.OPERATOR, action, null, null, "", null, null, null)));
+  }
+
   public RequestLog requests() {
     return requests;
   }

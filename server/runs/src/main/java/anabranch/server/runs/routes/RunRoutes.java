@@ -68,6 +68,7 @@ public final class RunRoutes implements RunSource {
   private final String token = Logins.newPassword();
   private final RunQueue queue;
   private final RunIntake intake;
+  private final AuditLog audit;
   private final RequestLog requests;
   private final AuditedRuns audited;
   private final RunStore store;
@@ -83,6 +84,7 @@ public final class RunRoutes implements RunSource {
     this.summaries = new RunSummaries(store, decoder);
     this.queue = queue;
     this.intake = intake;
+    this.audit = audit;
     this.requests = audit.requests();
     this.audited = new AuditedRuns(store, audit);
     this.store = store;
@@ -210,7 +212,12 @@ public final class RunRoutes implements RunSource {
       return sites.catalogs();
     }
     if (route.equals("drain") || route.equals("undrain")) {
-      return Map.of("busy", queue.drain(route.equals("drain")));
+      boolean wanted = route.equals("drain");
+      // The command repeats its request until no run is busy.
+      if (wanted != store.isDrained()) {
+        audit.recordDrain(wanted);
+      }
+      return Map.of("busy", queue.drain(wanted));
     }
     Matcher command = COMMAND.matcher(route);
     Problems.require(command.matches(), "unknown command");
