@@ -57,7 +57,13 @@ public record PythonEnvironment(Path folder) {
    */
   public static PythonEnvironment with(String name, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
-    return create(name, requirements, out);
+    return create("python3", name, requirements, out);
+  }
+
+  /** An environment for one package that needs another Python, such as {@code python3.14}. */
+  public static PythonEnvironment on(String python, String requirement, PrintStream out)
+      throws IOException, InterruptedException {
+    return create(python, python + "-" + requirement, List.of(requirement), out);
   }
 
   /**
@@ -79,7 +85,7 @@ public record PythonEnvironment(Path folder) {
   }
 
   private static synchronized PythonEnvironment create(
-      String name, List<String> requirements, PrintStream out)
+      String python, String name, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
     PythonEnvironment environment =
         new PythonEnvironment(caches().resolve("anabranch").resolve("peers").resolve(name));
@@ -93,7 +99,7 @@ public record PythonEnvironment(Path folder) {
         FileChannel.open(lock, StandardOpenOption.CREATE, StandardOpenOption.WRITE)) {
       channel.lock();
       if (!Files.exists(installed)) {
-        install(environment, requirements, out);
+        install(python, environment, requirements, out);
         Files.createFile(installed);
       }
     }
@@ -101,11 +107,11 @@ public record PythonEnvironment(Path folder) {
   }
 
   private static void install(
-      PythonEnvironment environment, List<String> requirements, PrintStream out)
+      String python, PythonEnvironment environment, List<String> requirements, PrintStream out)
       throws IOException, InterruptedException {
     requirePython();
     out.printf("installing %s into %s%n", String.join(", ", requirements), environment.folder);
-    run(List.of("python3", "-m", "venv", "--clear", environment.folder.toString()));
+    run(List.of(python, "-m", "venv", "--clear", environment.folder.toString()));
     List<String> install = new ArrayList<>();
     install.add(environment.program("python").toString());
     install.addAll(List.of("-m", "pip", "install", "--quiet", "--disable-pip-version-check"));

@@ -26,6 +26,9 @@ final class FlareFederation implements RunningFederation {
 
   private static final String REQUIREMENT = "nvflare==2.9.0";
 
+  /** A provisioned FLARE refuses to start on 3.15. */
+  private static final String PYTHON = "python3.14";
+
   private static final double TOLERANCE = 1e-3;
 
   /** Where the server keeps jobs below the folder of the run. */
@@ -60,13 +63,13 @@ final class FlareFederation implements RunningFederation {
 
   /** Installs it if it is not there yet, which takes a line to the outside. */
   static void install(PrintStream out) throws IOException, InterruptedException {
-    PythonEnvironment.with(REQUIREMENT, out);
+    PythonEnvironment.on(PYTHON, REQUIREMENT, out);
   }
 
   static FlareFederation start(
       OutageSettings settings, Path folder, SiteNetwork network, EventLog events, PrintStream out)
       throws Exception {
-    Path python = PythonEnvironment.with(REQUIREMENT, out).program("python");
+    Path python = PythonEnvironment.on(PYTHON, REQUIREMENT, out).program("python");
     FlareFederation federation = new FlareFederation(settings, folder, network, events, python);
     try {
       federation.start();
