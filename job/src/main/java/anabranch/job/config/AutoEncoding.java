@@ -27,7 +27,6 @@ public record AutoEncoding(Map<String, String> settings, String explanation) {
 
   private static final String UPLINK = EncodingKeys.ENCODING_PRESET.path();
   private static final String DOWNLINK = DownlinkKeys.DOWNLINK_PRESET.path();
-  private static final String WORDS = "protection.words";
   private static final String FLOAT32 = EncodingSettings.DENSE_F32.preset();
   private static final String INT16 = EncodingPresets.DENSE_I16;
 
@@ -92,9 +91,8 @@ public record AutoEncoding(Map<String, String> settings, String explanation) {
     List<Map<String, String>> all =
         List.of(
             Map.of(UPLINK, isMasked ? SharedLowRank.GRID_NAME : BOUNDED, DOWNLINK, BOUNDED),
-            isMasked
-                ? Map.of(UPLINK, FLOAT32, WORDS, "scaled", DOWNLINK, INT16)
-                : Map.of(UPLINK, INT16, DOWNLINK, INT16),
+            // Scaled masked words would lose the changes that outgrow the last round's range.
+            Map.of(UPLINK, isMasked ? FLOAT32 : INT16, DOWNLINK, INT16),
             Map.of(UPLINK, FLOAT32, DOWNLINK, INT16),
             Map.of(UPLINK, FLOAT32));
     return switch (level) {

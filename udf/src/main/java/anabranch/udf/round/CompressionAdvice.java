@@ -102,8 +102,7 @@ final class CompressionAdvice {
       return new Remedy(AUTO, bits, BOUNDED_BITS, " (it chooses %s)".formatted(preset.get()));
     }
     if (auto.level() == CompressionChoice.Level.INT16 && policy.downlink() == null) {
-      boolean hasServers = isMasked && !protection.masksBetweenSites();
-      return new Remedy(AUTO, hasServers ? UNCHANGED : Short.SIZE, Short.SIZE, "");
+      return new Remedy(AUTO, isMasked ? UNCHANGED : Short.SIZE, Short.SIZE, "");
     }
     return new Remedy(
         "encoding.preset: " + preset.get(),
