@@ -195,7 +195,7 @@ def test_one_budget_covers_the_worker_and_the_app(request, tmp_path):
     with imported(Archive.of({"app.py": STAGED})) as module:
         job = Growing(request, AppCode(module, extra := {"staged": "no"}, 1), {}, DENSE)
         with pytest.raises(Reported, match="max_memory"):
-            in_a_worker(job, tmp_path, STAGED, extra, max_memory=400 << 20)
+            in_a_worker(job, tmp_path, STAGED, extra, max_memory=400 << 20, share_errors=True)
     assert job.has_budget and not job.sent
 
 
