@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What an analysis refuses: wrong definitions, sums that show single rows, and tables beyond the budget."""
 
+import json
 import tracemalloc
 
 import numpy as np
@@ -95,6 +96,15 @@ def test_a_file_reads_like_the_dict(encoding, tmp_path):
         "kind": "cox", "time": "days", "event": "ended", "terms": ["age", "age:dose.größe"],
         "baseline": "shared", "times": [*range(0, 100, 7), 100],
         "categories": {"ended": ["no", "yes"], "dose.größe": ["01", "1.0"]}})
+
+
+@pytest.mark.parametrize("more", [
+    {"weights": "w"}, {"missing": {"impute": 20}}, {"penalty": {"l1_ratio": 0.5}},
+    {"weights": {"propensity": {"treatment": "treated", "terms": ["age"], "estimand": "att", "trim": 0.1}}}])
+def test_a_file_may_nest_keys_as_the_dict_does(more, tmp_path):
+    given = {"kind": "glm", "family": "binomial", "outcome": "died", "terms": ["treated", "age"], **more}
+    (file := tmp_path / "glm.yaml").write_text(json.dumps(given))
+    assert read_analysis(file, False) == Analysis.of(given)
 
 
 def started(sites, given):

@@ -22,7 +22,7 @@ Given = Mapping[str, Any] | str | os.PathLike[str]
 def read_analysis(given: Given, has_app: bool) -> Analysis:
     if not isinstance(given, (str, os.PathLike)):
         return _checked(given, has_app)
-    fields: Document = dict.fromkeys(["derive", "where"])
+    fields: Document = dict.fromkeys(["derive", "where", "weights"])
     for key, value in read_yaml(pathlib.Path(given).expanduser(), nested=fields).items():
         section, _, name = key.partition(".")
         if section in ("derive", "where"):
