@@ -125,6 +125,26 @@ def test_a_pooled_fit_shows_both_estimates_if_the_site_moves_one(tmp_path):
     assert "adjusted odds ratio" in found.summary()
 
 
+def test_a_negative_binomial_fit_shows_both_estimates_too():
+    random = np.random.default_rng(2)
+    sites = {name: rows.assign(visits=random.poisson(
+        np.exp(risk - 0.7 * rows.treated) * random.gamma(2, 0.5, len(rows))))
+        for risk, (name, rows) in enumerate(confounded().items())}
+    found = fitted(sites, {"kind": "glm", "family": "negative-binomial", "outcome": "visits",
+                           "terms": ["treated"]})
+
+    for formula, column in ("visits ~ treated", "coef"), ("visits ~ treated + site", "adjusted coef"):
+        model = sm.NegativeBinomial.from_formula(formula, pd.concat(sites.values()))
+        expected = model.fit(model.fit(disp=0).params, method="newton", disp=0)
+        assert found.table[column].iloc[1] == pytest.approx(expected.params["treated"], 1e-6)
+    assert "moves 'treated' by more than one standard error" in found.summary()
+
+
+def test_a_link_with_limits_says_that_it_has_no_adjusted_fit():
+    found = fitted(confounded(0), glm("binomial", "treated", link="log"))
+    assert "no adjusted fit to compare with, because the log link" in " ".join(found.summary().split())
+
+
 def test_a_pooled_fit_has_one_estimate_if_the_site_moves_none():
     found = fitted(confounded(0), glm("binomial", "treated", "age"))
     assert "moves no coefficient" in found.summary() and "adjusted coef" not in found.table

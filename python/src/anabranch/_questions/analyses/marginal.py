@@ -40,7 +40,8 @@ def levels_of(analysis: Analysis, name: str) -> list[str]:
 
 def require_own(analysis: Analysis, rows: Rows) -> None:
     if (name := analysis.marginal) and name not in analysis.categories:
-        rows.indicator(name)
+        rows.require(name, (rows[name] == 0) | (rows[name] == 1),
+                     "0 or 1 to serve as marginal, unless the analysis lists its values under categories")
 
 
 def require_cells(analysis: Analysis, rows: Rows, limits: Limits) -> Program[None]:

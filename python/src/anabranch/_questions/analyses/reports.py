@@ -162,6 +162,9 @@ def _regression(analysis: Analysis, fit: Document, own: Document, sites: int) ->
         state = f"by a random intercept with the variance {fit['site_variance']:.4g}"
     elif is_adjusted or sites < 2:
         state = ""
+    elif analysis.has_bounded_link:
+        state = (f"no, and there is no adjusted fit to compare with, because the {analysis['link']} link can "
+                 f"give a site an impossible intercept. With the sites' consent, {remedy}")
     elif "adjusted" not in fit:
         state = f"no: {remedy}"
     elif "cause" in fit["adjusted"]:

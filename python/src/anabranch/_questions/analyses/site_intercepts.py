@@ -45,7 +45,7 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     if analysis.only_adjusts:
         return _adjusted(analysis, rows, limits)
     if (analysis.has_site or analysis.balances_sites or len(limits.seat.sites) < 2
-            or analysis.has_bounded_link or analysis["family"] == NEGATIVE_BINOMIAL):
+            or analysis.has_bounded_link):
         return (_within_bounds if analysis.has_bounded_link else _plain)(Glm(analysis, rows, limits))
     return _with_comparison(Glm(analysis, rows, limits), limits)
 
@@ -70,7 +70,10 @@ def _within_bounds(model: Glm) -> Program[Document]:
 
 
 def _plain(model: Glm) -> Program[Document]:
-    start = yield from model.prepare()
+    return (yield from _solved(model, (yield from model.prepare())))
+
+
+def _solved(model: Glm, start: Array) -> Program[Document]:
     if model.family == NEGATIVE_BINOMIAL:
         return (yield from negative_binomial.fit(
             model, lambda: model.solve(model.fitted.beta if model.distribution.alpha else start),
@@ -99,7 +102,7 @@ def _with_comparison(model: Glm, limits: Limits) -> Program[Document]:
         try:  # all sites find the same here, because the check of a site's own rows covers both fits
             yield from own.count(refusal)
             yield from model.design.require_low_leverage(own.weights(), [own.rows])
-            fit = yield from own.solve()
+            fit = yield from own.solve_with_dispersion()
         except RefusalError as refused:
             return {"cause": refused.cause}
         except FitError as problem:
@@ -109,7 +112,10 @@ def _with_comparison(model: Glm, limits: Limits) -> Program[Document]:
     own = OwnIntercept(model, limits)
     first: list[Program[Any]] = [model.prepare(), own.tests()]
     start, refusal = yield from together(first)
-    pooled, second = yield from together([model.solve(start), adjusted()])
+    if model.family == NEGATIVE_BINOMIAL:  # both fits change the model's alpha
+        pooled, second = (yield from _solved(model, start)), (yield from adjusted())
+    else:
+        pooled, second = yield from together([model.solve(start), adjusted()])
     return pooled | {"adjusted": second}
 
 
@@ -142,6 +148,9 @@ class OwnIntercept:
 
     def fit(self) -> Program[Document]:
         yield from self.prepare()
+        return (yield from self.solve_with_dispersion())
+
+    def solve_with_dispersion(self) -> Program[Document]:
         if self._model.family == NEGATIVE_BINOMIAL:
             return (yield from negative_binomial.fit(self._model, self.solve, lambda: self.fitted))
         return (yield from self.solve())
