@@ -49,7 +49,8 @@ class Counts(NamedTuple):
 
         If they leave evenly, the hazard is twice that of the counts. Three times allows for uneven cases.
         """
-        return np.asarray(np.maximum(self.at_risk - self.early, _is_last(self.at_risk) * self.at_risk / 3))
+        stayed, least = self.at_risk - self.early, _is_last(self.at_risk) * self.at_risk / 3
+        return np.asarray(np.maximum(stayed, least))
 
     def excess(self) -> float:
         """The most by which a curve can be too high at the times where that exceeds its standard error."""

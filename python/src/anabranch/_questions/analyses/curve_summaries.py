@@ -56,7 +56,9 @@ def _incidence(hazards: Hazards, cause: Document, weighted: Document, margins: A
         curve = np.array(with_interval(incidence, variance / incidence**2, hazards.hazards * share
                                        * hazards.before / np.where(hazards.steps, hazards.steps, 1)))
     margin = np.hypot(margins * share, hazards.steps * cause["doubts"])
-    curve[1:] = np.clip(incidence + [[-1], [1]] * np.hypot(curve[1:] - incidence, margin), 0, 1)
+    distances = np.hypot(curve[1:] - incidence, margin)
+    limits = incidence + [[-1], [1]] * distances
+    curve[1:] = np.clip(limits, 0, 1)
     return [own if holds else [] for own, holds in zip(curve.T.tolist(), is_close(margin, np.sqrt(variance)),
                                                        strict=True)]
 
@@ -81,7 +83,8 @@ def restricted_means(analysis: Analysis, fit: Document, margins: Sequence[Array 
     covariance = np.array(fit.get("mean_covariance") or np.diag([each.restricted_mean_variance(widths)
                                                                  for each in hazards]))
     # The errors of the interpolation have both signs, so they cancel in part.
-    covariance += np.diag([0 if own is None else (own @ widths[:len(own)] / 2) ** 2 for own in margins])
+    errors = [0.0 if own is None else float(own @ widths[:len(own)]) / 2 for own in margins]
+    covariance += np.diag([each**2 for each in errors])
 
     def row(label: str, contrast: Array) -> Document:
         found = dict.fromkeys(("restricted mean", "std err", "low", "high", "pvalue"))

@@ -99,7 +99,8 @@ def _weighted(own: Document | None, unweighted: Array, margins: Sequence[float],
     if not own or not (last := min(own["last"], unweighted.shape[1])):
         return np.zeros((3, 0)), np.zeros(0), []
     (rows, events), at_risk, ended = unweighted[:, :last], np.array(own["at_risk"]), np.array(own["events"])
-    hazards = np.minimum(ended / np.where(at_risk > 0, at_risk, 1), 1)
+    shares = ended / np.where(at_risk > 0, at_risk, 1)
+    hazards = np.minimum(shares, 1)
     variance = np.interp(np.cumsum(hazards), np.append(0, np.cumsum(hazards)[own["times"]]),
                          [0, *own["variances"]])[:last]
     curve = np.array(with_interval(np.cumprod(1 - hazards[:last]), variance, events))

@@ -173,7 +173,9 @@ def _places(grid: Array, times: Array, events: Array, hazard: Array, ended: Arra
     steps = np.maximum(steps, resolution)
     ends = np.where(steps > resolution, 1 - (grid[cells] - times) / steps, 1)
     # However tied a step's events are, the sum of their places has a deviation of over half a row.
-    widths = np.maximum(resolution / steps, 0 if is_exact else 2 / np.sqrt(np.maximum(ended, 4)))
+    tied = np.maximum(ended, 4)
+    least = 0 if is_exact else 2 / np.sqrt(tied)
+    widths = np.maximum(resolution / steps, least)
     starts = np.clip(ends - (resolution / steps + widths) / 2, 0, 1 - widths)
     # Only the site knows this seed, and the same rows always get the same places.
     seed = hashlib.sha256(np.stack([times, events]).astype(float).tobytes()).digest()

@@ -69,8 +69,9 @@ def _coarse_grid(step: str, at_risk: Array, events: Array, censored: Array, is_d
     """
     rows, ended, left = at_risk[:, :-1], events[:, :-1], censored[:, :-1] * (at_risk[:, 1:] > 0)
     survival = np.cumprod(1 - ended / np.maximum(rows, 1), axis=1)
-    excess = survival - np.cumprod(1 - ended / np.maximum(rows - left, 1), axis=1)
-    errors = survival * np.sqrt(np.cumsum(ended / np.maximum(rows * (rows - ended), 1), axis=1))
+    hazards, greenwood = ended / np.maximum(rows - left, 1), ended / np.maximum(rows * (rows - ended), 1)
+    excess = survival - np.cumprod(1 - hazards, axis=1)
+    errors = survival * np.sqrt(np.cumsum(greenwood, axis=1))
     is_biased = (excess > np.maximum(errors, coarse_grid.LEAST_ERROR)).any()
     if not (is_biased or is_delayed or has_large_tie(events)):
         return []

@@ -217,8 +217,9 @@ def _scaled(expected: _Expected, knots: Array, reached: Array) -> Array:
         if count > certain + likely and peaks.any():
             found[start:stop][peaks] += (count - certain - likely) / peaks.sum()
         else:
-            found[start:stop] = (fewest * (count / certain if count < certain else 1)
-                                 + further * (max(count - certain, 0) / likely if likely else 0))
+            of_fewest = count / certain if count < certain else 1
+            of_further = max(count - certain, 0) / likely if likely else 0
+            found[start:stop] = fewest * of_fewest + further * of_further
     return found
 
 

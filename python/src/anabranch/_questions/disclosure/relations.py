@@ -148,8 +148,9 @@ class Candidates:
                               for each in range(self._least)])
         sizes, (early, late) = by_bucket.sum(axis=0), np.triu_indices(by_bucket.shape[1], 1)
         yield from self._require_many(sizes, lambda index: self._basis[:, index])
-        has_rows, is_smaller = np.split((yield from _tested(
-            self._judge.is_negative, np.append(-sizes, sizes[late] - sizes[early]))), [len(sizes)])
+        differences = sizes[late] - sizes[early]
+        are_negative = yield from _tested(self._judge.is_negative, np.append(-sizes, differences))
+        has_rows, is_smaller = np.split(are_negative, [len(sizes)])
         is_rare = yield from self._judge.is_rare(by_bucket)
         ranks = 1 + np.bincount(np.where(is_smaller, early, late), minlength=len(sizes))
         return ranks * has_rows, ~is_rare
