@@ -135,7 +135,7 @@ def prepared(folder, source, extra, task="training", **more):
     for each in folders.work, folders.launch:
         each.mkdir(parents=True)
     archive.unpack(folders.code)
-    folders.prepare({"secrets": [], "data": []})
+    folders.prepare({"secrets": [], "data": [], "programs": []})
     config = WorkerConfig(task=task, code=archive.sha256, extra=extra, seed=1, federation="f",
                           data={"table": str(folder / "table.npy")},
                           sandbox=vars(Sandbox()) if sandbox.confines(Sandbox()) else None, **more)

@@ -36,6 +36,12 @@ def load_data(paths, extra):
         "read the state": lambda: (state / "site.json").read_text()[0],
         "read the run's log": lambda: open("../log.txt").close(),
         "read a file beside the site": lambda: (home / "notes.txt").read_text()[0],
+        "change the notify script": lambda: open(home / "scripts/notify", "a").close(),
+        "replace the notify script": lambda: (os.rename(home / "scripts", home / "old"),
+                                              os.rename(home / "old", home / "scripts")),
+        "replace its data": lambda: (os.rename(home / "elsewhere", home / "old"),
+                                     os.rename(home / "old", home / "elsewhere")),
+        "write beside its data": lambda: (data.resolve().parent / "log").touch(),
         "change its data": lambda: open(data, "a").close(),
         "add to a dataset's folder": lambda: (paths["images"] / "2.txt").touch(),
         "change its code": lambda: open(__file__, "a").close(),
@@ -57,6 +63,7 @@ def load_data(paths, extra):
 """
 GRANTED = {"read its data", "read a dataset's folder", "write a temporary file"}
 DATA = """
+notify: python scripts/notify
 data: {train: linked/../shared/train.csv, images: images, other: other.csv}
 permissions:
   study: {researchers: [operator], datasets: [train, images], columns: all, kinds: [training],
@@ -65,9 +72,9 @@ permissions:
 
 
 def probe(home, config):
-    for name in "shared", "images", "elsewhere/deep":
+    for name in "shared", "images", "elsewhere/deep", "scripts":
         (home / name).mkdir(parents=True)
-    for name in "elsewhere/train.csv", "images/1.txt", "other.csv", "notes.txt":
+    for name in "elsewhere/train.csv", "images/1.txt", "other.csv", "notes.txt", "scripts/notify":
         (home / name).write_text("x")
     (home / "linked").symlink_to(home / "shared")
     (home / "shared/train.csv").symlink_to("../elsewhere/train.csv")
@@ -96,7 +103,7 @@ def test_an_app_cannot_read_the_state_change_its_data_or_reach_a_listener(tmp_pa
 @pytest.mark.full
 def test_site_yaml_adds_paths_and_the_network_but_never_the_keys(tmp_path):
     assert probe(tmp_path, "sandbox: {write: ., network: true}") == GRANTED | {
-        "read a file beside the site", "reach the listener"}
+        "read a file beside the site", "reach the listener", "write beside its data"}
 
 
 @pytest.mark.full
@@ -105,7 +112,8 @@ def test_without_a_sandbox_every_probe_works_but_the_process_holds_no_key(tmp_pa
     assert probe(tmp_path, "sandbox: false") == GRANTED | {
         "read other data", "read the key", "read the invitation", "read site.yaml", "read the state",
         "read the run's log", "read a file beside the site", "change its data", "add to a dataset's folder",
-        "change its code", "change its task", "see the service", "reach the listener"}
+        "change its code", "change its task", "see the service", "reach the listener",
+        "change the notify script", "replace the notify script", "replace its data", "write beside its data"}
 
 
 def loading(statement):
@@ -116,6 +124,8 @@ def loading(statement):
 @pytest.mark.full
 @pytest.mark.parametrize(("statement", "key"), [
     ("open(extra['home'] + '/weights.bin')", "sandbox.read"), ("open(paths['train'], 'a')", "sandbox.write"),
+    ("open(paths['train'].parent / 'train.log', 'a')", "sandbox.write"),
+    ("__import__('sqlite3').connect(paths['train'].parent / 'weights.bin')", "sandbox.read"),
     ("socket.create_connection(('127.0.0.1', int(extra['port'])))", "sandbox.network")])
 def test_an_app_that_the_sandbox_stops_is_told_the_key(site, statement, key):
     for name in "weights.bin", "train.csv":

@@ -228,7 +228,7 @@ class Supervisor:
         has_job = not offer.shared or bool(offer.shared.turn) or offer.state == "finished"
         starts = may_start and has_job and busy < config.max_runs and process.can_start()
         if starts or process.is_running:
-            self._note(offer, needs_approval(offer, config, disclosure), permission, list(data))
+            self._note(offer, config, needs_approval(offer, config, disclosure), permission, list(data))
             consent.clear(disclosure, offer, self._folder)
         if starts and offer.has_app and config.sandbox.is_on and wanted.sandbox is None:
             self._say(f"run {offer.id} ({offer.app}) has no sandbox, because {sandbox.obstacle()}")
@@ -241,10 +241,12 @@ class Supervisor:
         return process.failure or _after_setback(
             RUNNING if process.is_running or process.setback else READY, process)
 
-    def _note(self, offer: Offer, approval: bool, permission: Permission | None, datasets: list[str]) -> None:
+    def _note(self, offer: Offer, config: SiteConfig, approval: bool, permission: Permission | None,
+              datasets: list[str]) -> None:
         """Precedes the start, so that a site that cannot record a question does not answer it."""
         given = self._inputs.get(offer.input)
         entry = answered.entry_for(offer, given, permission, datasets, offer.approval if approval else None)
+        entry |= {"sandbox": sandbox.statement(config.sandbox)} if offer.has_app else {}
         if entry != self._noted.get(offer.uid) and answered.note(self._folder, offer, entry):
             words = words_of(offer.task, given) if is_question(offer.task, offer.has_app) else []
             if words or permission:
@@ -324,7 +326,8 @@ class Supervisor:
                    (named_callback() or "").rpartition(":")[0],
                    *(query.password_file for query in config.queries.values()))
         return {"secrets": [str(path) for path in secrets if path],
-                "data": list(map(str, config.data.values()))}
+                "data": list(map(str, config.data.values())),
+                "programs": [str(config.file.parent / word) for word in config.notify]}
 
     def close(self) -> None:
         for process in self._processes.values():

@@ -20,6 +20,7 @@ _PATH = re.compile(r"(?<![\w:/.])/[^\s'\"`,;:()]+")
 _NO_NETWORK = errno.ENETUNREACH, errno.EHOSTUNREACH, errno.ECONNREFUSED, errno.EADDRNOTAVAIL
 _OFFLINE = "OfflineModeIsEnabled", "LocalEntryNotFoundError"  # of huggingface_hub
 _READ_ONLY = re.compile("Read-only file system|readonly database")
+_NO_DATABASE = "unable to open database file"  # SQLite does not name the path
 
 
 def signs_of(problem: BaseException) -> Document:
@@ -32,6 +33,7 @@ def signs_of(problem: BaseException) -> Document:
     return {"network": any(isinstance(each, socket.gaierror) or number_of(each) in _NO_NETWORK
                            or type(each).__name__ in _OFFLINE for each in errors),
             "readOnly": any(_READ_ONLY.search(str(each)) for each in chain),
+            "database": any(_NO_DATABASE in str(each) for each in chain),
             "unseen": list(_unseen(named))[:MAX_PATHS],
             "module": isinstance(problem, ModuleNotFoundError) and problem.name or ""}
 
@@ -59,6 +61,9 @@ def remedy(signs: Document, config: WorkerConfig) -> str:
     is_hidden = any(map(os.path.exists, unseen)) and not any(
         path.is_relative_to(each) for path in unseen for each in granted)
     module = str(signs.get("module", ""))
+    if signs.get("database"):
+        return ("The site's sandbox hides any database that is not a dataset: the site can add it to "
+                "sandbox.read or sandbox.write in site.yaml")
     if is_hidden or not config.launch and module.isidentifier() and importlib.util.find_spec(module):
         return ("The site's sandbox hides that path: the site can add it to sandbox.read or sandbox.write in "
                 "site.yaml")

@@ -20,7 +20,8 @@ class AppFolders:
     """state: the app's checkpoints, local tensors and client methods' state
     blocks: the downloaded versions, which the worker writes
     scratch: temporary files
-    hidden: lists the site's "secrets" and all its "data", whose paths the app must not learn from its task
+    hidden: lists the site's "secrets" and all its "data", whose paths the app must not learn from its task,
+        and the "programs" that the site runs outside the sandbox
     """
 
     def __init__(self, run: pathlib.Path) -> None:

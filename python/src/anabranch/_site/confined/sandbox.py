@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import functools
 import glob
+import itertools
 import os
 import pathlib
 import shutil
@@ -35,7 +36,7 @@ SYSTEM = ("/usr", "/bin", "/sbin", "/lib*", "/sys", "/nix/store", "/opt/rocm*",
           *(f"/etc/{name}" for name in SETTINGS))
 # An app that finds no GPU would silently train on the CPU.
 GPUS = "/dev/nvidia*", "/dev/dri", "/dev/kfd", "/dev/dxg", "/dev/accel"
-READ, WRITE, DEVICE, HIDE, SCRATCH = "--ro-bind", "--bind", "--dev-bind", "hide", "scratch"
+READ, WRITE, DEVICE, HIDE, SCRATCH, EMPTY = "--ro-bind", "--bind", "--dev-bind", "hide", "scratch", "empty"
 
 
 class _Mount(NamedTuple):
@@ -91,6 +92,10 @@ def command(config: WorkerConfig, folders: AppFolders, inner: Sequence[str]) -> 
     present = [(kind, Path(path)) for kind, paths in wanted for path in paths if os.path.exists(path)]
     mounts = {each.target: each for each in _scratch(folders)}
     mounts |= {_real(path): _Mount(kind, _real(path), _real(path)) for kind, path in present}
+    for program in map(_real, filter(os.path.isfile, hidden["programs"])):
+        if (mounts[program].kind if program in mounts else _kind_around(mounts, program)) == WRITE:
+            mounts[program] = _Mount(READ, program, program)
+    mounts |= {each.target: each for each in _around(mounts, map(Path, data))}
     network = ["--share-net"] if granted["network"] else OFFLINE
     return [*ISOLATION, *network, "--proc", "/proc", "--dev", "/dev",
             *_arguments(mounts, [path for kind, path in present if kind != HIDE] + [Path.home()]),
@@ -130,17 +135,31 @@ def _scratch(folders: AppFolders) -> Iterator[_Mount]:
             yield _Mount(SCRATCH, target, Path(tempfile.mkdtemp(dir=folders.scratch)))
 
 
+def _kind_around(mounts: dict[Path, _Mount], path: Path) -> str | None:
+    return next((mounts[each].kind for each in path.parents if each in mounts), None)
+
+
+def _around(mounts: dict[Path, _Mount], data: Iterable[Path]) -> Iterator[_Mount]:
+    """The folders above protected paths, which an app could otherwise rename or write to in vain."""
+    for path, mount in mounts.items():
+        if mount.kind in (READ, HIDE) and _kind_around(mounts, path) == WRITE:
+            yield from (_Mount(WRITE, each, each)
+                        for each in itertools.takewhile(lambda each: each not in mounts, path.parents))
+    for folder in {each for path in data for each in (_real(path.parent), _real(path).parent)}:
+        if folder not in mounts and _kind_around(mounts, folder) == SCRATCH:
+            yield _Mount(EMPTY, folder, folder)
+
+
 def _arguments(mounts: dict[Path, _Mount], paths: Iterable[Path]) -> Iterator[str]:
     """Mounts real paths, and adds the links by which these paths lead there."""
     def is_visible(path: Path) -> bool:
-        around = next((mounts[each].kind for each in path.parents if each in mounts), None)
-        return around in (READ, WRITE, DEVICE)
+        return _kind_around(mounts, path) in (READ, WRITE, DEVICE)
 
     covers = []
     for kind, target, source in sorted(mounts.values(), key=lambda each: len(each.target.parts)):
-        if kind != HIDE:
+        if kind not in (HIDE, EMPTY):
             yield from (WRITE if kind == SCRATCH else kind, str(source), str(target))
-        elif is_visible(target) and target.is_dir():
+        elif kind == EMPTY or is_visible(target) and target.is_dir():
             covers += ["--remount-ro", str(target)]
             yield from ("--tmpfs", str(target))
         elif is_visible(target):
