@@ -82,6 +82,15 @@ def test_a_doubt_is_only_a_warning(check, rows, encoding, message):
     assert status == 0 and message in warning
 
 
+@pytest.mark.parametrize(("cell", "stated", "message"), [
+    ("13/01/2020", "tables: {train: {dates: month-first}}", "is not a possible date"),
+    ("13/01/2020", "", "has its day or its month first"), ("2020-01-12T23:00:00Z", "", "local midnights"),
+    ("13/01/2020", "tables: {train: {dates: day-first}}", None), ("ward 3", "", None)])
+def test_dates_that_a_question_may_use_are_read(check, cell, stated, message):
+    _, lines = check(f"{TRAIN}derive: {{train: [seen]}}\n{stated}", "age,seen\n" + f"50,{cell}\n" * 9)
+    assert [message in line for line in lines if line.startswith("warning: ")] == [True] * bool(message)
+
+
 def test_a_wrong_site_yaml_fails(check):
     assert "unknown key 'privacy.min_row'" in check(TRAIN + "privacy: {min_row: 5}")[0]
 

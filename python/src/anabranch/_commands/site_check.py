@@ -23,11 +23,12 @@ from anabranch._tables.category_column import code_of
 from anabranch._tables.cells import exact_number
 from anabranch._tables.columns import open_table
 from anabranch._tables.csv_table import CsvTable
+from anabranch._tables.dates import require_readable_dates
 from anabranch._tables.file_kinds import TABLE_SUFFIXES, suffix_of
 from anabranch._tables.labeled_table import LabeledTable
 from anabranch._tables.profile import MAX_CATEGORIES, ColumnProfile, profile
 from anabranch._tables.table_format import declared
-from anabranch._tables.tables import Table, caseless
+from anabranch._tables.tables import Table, TableError, caseless
 from anabranch._tables.typed_tables import ParquetTable, files_in, is_parquet
 from anabranch._tables.workbook_table import WorkbookTable
 from anabranch.errors import AnabranchError
@@ -131,8 +132,16 @@ def _check_prepared(report: _Report, path: pathlib.Path, permitted: Mapping[str,
             if columns and path.exists():
                 open_table(path, columns).places(columns)
                 print(PREPARED[section].format(printable(", ".join(columns))))
+                _check_dates(report, path, columns)
         except AnabranchError as problem:
             report.fail(f"{section}: {problem}")
+
+
+def _check_dates(report: _Report, path: pathlib.Path, columns: Sequence[str]) -> None:
+    try:
+        require_readable_dates(open_table(path, columns), columns)
+    except TableError as problem:
+        report.warn(f"a question that uses dates would fail: {problem}")
 
 
 def _check_permissions(report: _Report, config: SiteConfig) -> None:

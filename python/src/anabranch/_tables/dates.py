@@ -5,8 +5,10 @@ from __future__ import annotations
 
 import collections
 import datetime
+import itertools
 import math
 import re
+from collections.abc import Sequence
 
 import numpy as np
 
@@ -16,7 +18,7 @@ from anabranch._tables.date_styles import DAY_FIRST, MONTH_FIRST, DateStyle
 from anabranch._tables.decimal_marks import Sample
 from anabranch._tables.numeric_column import Reject
 from anabranch._tables.tables import Cells, Table, TableError
-from anabranch._tables.time_zones import UTC, ColumnTimes, zone_named
+from anabranch._tables.time_zones import UTC, ColumnTimes, require_clear_dates, zone_named
 
 MONTHS = "jan feb mar apr may jun jul aug sep oct nov dec".split()
 YEARS = range(1850, 2300)  # beyond these, a date is a code such as 9999-12-31
@@ -104,3 +106,20 @@ class DateColumn:
         if isinstance(date, datetime.datetime):
             date = self.times.date_of(date.replace(tzinfo=UTC) if self._is_utc else date, count)
         return date.toordinal()
+
+
+def require_readable_dates(table: Table, names: Sequence[str]) -> None:
+    """Reads as dates those of the columns whose first value is written like one."""
+    dates: dict[str, DateColumn | None] = {}
+    rows = 0
+    for chunk in table.chunks(table.places(names)):
+        for name, cells in zip(names, chunk, strict=True):
+            if name not in dates:
+                for first in itertools.islice((cells[row] for row in range(len(cells))
+                                               if not is_missing(cells[row])), 1):
+                    is_date = any(each.fullmatch(first.strip()) for each in (_YEAR_FIRST, _YEAR_LAST, _NAMED))
+                    dates[name] = DateColumn(table, name) if is_date else None
+            if column := dates.get(name):
+                column.read(cells, rows)
+        rows += len(chunk[0])
+    require_clear_dates([each.times for each in dates.values() if each])
