@@ -161,6 +161,18 @@ def test_the_report_keeps_replaced_decisions_and_lists_what_has_left(page, tmp_p
     assert f"the account service rejected the code {code}" in Parsed(page("/report")[1]).text
 
 
+def test_the_report_has_a_declined_question_and_the_sandbox_that_a_run_had(page):
+    site = page.site
+    site.ask("ab", given=query("age"), masked=False)
+    site.hospital.command("decline", "1")
+    StatusFile(site.folder).update(None, site.folder.offers(), {site.folder.offers()[0].uid: {}})
+    shutil.copytree(FIXTURES / "site-state-sandbox", site.folder.path, dirs_exist_ok=True)
+
+    text = Parsed(page("/report")[1]).text
+    assert re.search("Run 1: statistics.* declined .* age", text)
+    assert re.search("Run 7: .* From 2027-01-09 00:00:00 UTC: .* can use the network", text)
+
+
 def test_stored_logins_and_decisions_still_open(page):
     shutil.copytree(FIXTURES / "site-state-stewards", page.site.folder.path, dirs_exist_ok=True)
     page.password = "password of the fixture"

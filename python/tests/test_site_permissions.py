@@ -491,11 +491,11 @@ def test_a_running_site_must_have_seen_the_decline_before_the_run_is_pruned(hosp
         assert "pruned run 1" in hospital.command("prune", "1")
 
 
-def test_the_review_says_that_masks_do_not_hide_the_row_count_of_a_training(hospital):
+def test_the_review_says_what_masks_hide_in_a_training(hospital):
     hospital.site.offer(task="training", protection="masked")
     printed = hospital.review()
     assert "only the sum over the sites" not in printed
-    assert "row count" in printed and "round reports" in printed
+    assert "masks hide this site's row count" in printed and "do not hide its timings" in printed
 
 
 def test_the_status_does_not_show_the_dataset_of_statistics_as_an_app(hospital):

@@ -34,6 +34,7 @@ class SiteRun:
     folder: exists only once the run has started here
     is_open: whether the server still offers it, or may resume it
     changed_at: when the site last worked on it or changed its state, in seconds since 1970
+    input: the SHA-256 of what it asks, if the site has noted that
     """
 
     name: str
@@ -46,6 +47,7 @@ class SiteRun:
     is_open: bool
     changed_at: float
     submitter: str
+    input: str | None
 
     @property
     def is_complete(self) -> bool:
@@ -88,7 +90,7 @@ def all_runs(folder: SiteFolder) -> list[SiteRun]:
         runs.append(SiteRun(number if ids.count(number) == 1 else name, own,
                             known.get("app") or apps.get(code, ""), task, code, state, detail,
                             offer is not None or is_suspended, _changed_at(own, entry),
-                            known.get("submitter", "operator")))
+                            known.get("submitter", "operator"), _read(entry).get("input")))
     return runs
 
 

@@ -24,9 +24,9 @@ PROTECTIONS = {"plain": "the server can read what this site sends",
                "sealed": "the server's job can read what this site sends, but its broker cannot",
                "masked": "the server learns only the sum over the sites",
                "encrypted": "the weights are encrypted with the sites' model key"}
-UNMASKED = ("masks do not hide this site's row count and timings, which the run's researchers and viewers "
-            "can read in the round reports. They hide its loss and scores, unless the site consents to its "
-            "own totals")
+UNMASKED = ("masks hide this site's row count, loss and scores, unless the site consents to showing them. "
+            "They do not hide its timings, which the run's researchers and viewers can read in the round "
+            "reports")
 
 
 def summary(offer: Offer, config: SiteConfig, folder: SiteFolder) -> Iterator[str]:

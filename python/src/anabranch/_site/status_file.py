@@ -46,6 +46,7 @@ class StatusFile:
                     **statuses[offer.uid],  # first, because its "code" is a reason and not the app's SHA-256
                     "uid": offer.uid, "app": offer.app, "task": offer.task, "code": offer.code,
                     "submitter": offer.submitter, "protection": offer.protection, "noise": offer.noise,
+                    "input": offer.input,
                     **({"scheme": offer.scheme} if offer.scheme else {})})
 
     def _connection(self, state: str, detail: str = "") -> None:

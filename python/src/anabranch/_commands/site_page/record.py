@@ -6,6 +6,7 @@ from __future__ import annotations
 import collections
 import contextlib
 import dataclasses
+import itertools
 import json
 import pathlib
 from collections.abc import Iterator
@@ -17,10 +18,12 @@ from anabranch._commands.site_page.markup import html_of, resource, section, sen
 from anabranch._commands.site_rules_text import rules_of
 from anabranch._commands.site_status import answers_text, budget_text, status_of
 from anabranch._site import decisions, stewards
-from anabranch._site.past_runs import all_runs
+from anabranch._site.past_runs import SiteRun, all_runs
 from anabranch._site.policy.site_config import SiteConfig
+from anabranch._site.question_text import is_question, words_of
 from anabranch._site.site_folder import SiteFolder, now
 from anabranch._training.client import sent_log
+from anabranch.errors import AnabranchError
 
 MAX_DETAILS = 40  # of one kind of record in a run
 RECORDS = {"sums": "Sums", "update": "Updates", "update part": "Parts of updates",
@@ -53,8 +56,8 @@ def sections(config: SiteConfig, folder: SiteFolder, status: Document) -> Iterat
         ["Time", "Person", "Decision", "About", "Reason"],
         reversed(sorted(_decisions(folder, status), key=lambda row: row[0])),
         "Nothing has been decided."))
-    folders = {run.name: run.folder for run in all_runs(folder)}
-    runs = [_run(run, folders[run["run"]]) for run in reversed(status["runs"]) if run["run"] in folders]
+    known = {run.name: run for run in all_runs(folder)}
+    runs = [_run(run, known[run["run"]], folder) for run in reversed(status["runs"]) if run["run"] in known]
     yield section("history", "What was asked, and what has left", *runs, tag(
         "p", "The site also reports its release and its state in each run to the server." if runs
         else "The site has not been offered a run."))
@@ -114,15 +117,31 @@ class _Sent:
         return "; ".join([*details[:MAX_DETAILS], *more, *[byte_count(self.size)] * bool(self.size)])
 
 
-def _run(run: Document, own: pathlib.Path) -> Element:
+def _unanswered(run: Document, own: SiteRun, folder: SiteFolder) -> list[str]:
+    """What a run has asked that the site has not taken up."""
+    if not run["answers"] and own.input and is_question(own.task, bool(own.code)):
+        with contextlib.suppress(AnabranchError):  # a question that cannot be read is refused
+            return words_of(own.task, given) if (given := folder.input(own.input)) else []
+    return []
+
+
+def _sandboxes(run: Document) -> Iterator[str]:
+    """The rules above are today's, which may differ."""
+    for said, entries in itertools.groupby(run["answers"], lambda entry: entry.get("sandbox")):
+        if said:
+            yield f"From {time_text(next(entries)['at'])}: {said}"
+
+
+def _run(run: Document, own: SiteRun, folder: SiteFolder) -> Element:
     sent: dict[str, _Sent] = collections.defaultdict(_Sent)
-    for entry in _entries(own / "state"):
+    for entry in _entries(own.folder / "state"):
         sent[entry["record"]].add(entry)
     names = RECORDS | ({"update": "Updates with these sums"} if "sums" in sent else {})
     app = f" with the app {run['app']}" if run["code"] else ""
     return tag("article", tag("h3", f"Run {run['run']}: {run['task']}{app}, submitted by {run['submitter']}"),
                sentences([run["state"] + (run["detail"] and f": {run['detail']}"),
-                          run["code"] and f"code {run['code']}", *answers_text(run)]),
+                          run["code"] and f"code {run['code']}", *answers_text(run),
+                          *_unanswered(run, own, folder), *_sandboxes(run)]),
                table(["Sent", "Records", "First", "Last", "Content"],
                      ([names.get(kind, kind), f"{each.count:,}", each.first, each.last, str(each)]
                       for kind, each in sent.items()), "The run's log lists nothing that was sent."))
