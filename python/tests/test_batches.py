@@ -173,6 +173,15 @@ def test_a_busy_broker_is_no_slow_link_but_a_quota_is(connect, mbit, is_quota, c
         "Ask the operator for an invitation with a higher --max-upload"]
 
 
+@pytest.mark.parametrize("mbit", [10, 70, 150, 1000])
+def test_a_site_reports_the_rate_of_its_uploads_on_any_link(connect, mbit):
+    link = connect(mbit)
+    link.upload(30)
+
+    reported = slow_link.with_rates({}, PLAN, link.transfers.rates)
+    assert 0.6 * mbit * MBIT < reported["anabranch.upload-rate"] <= 1.01 * mbit * MBIT
+
+
 @pytest.mark.parametrize(("mode", "mbit", "packed"), [
     ("auto", 2, range(24)), ("always", 45, range(24)), ("auto", 45, [0, 1, 7, 15, 23])])
 def test_compression_stops_where_it_takes_longer_than_it_saves(monkeypatch, mode, mbit, packed):

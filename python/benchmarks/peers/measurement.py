@@ -62,8 +62,9 @@ def start(system: System, first: Key) -> None:
     inputs.write(system.shared, MODELS[case.model], first.rounds, first.seed)
     system.start()
     if system.measures_links and not case.mbits:
-        # `auto` takes a link for slow until an earlier run has shown that it is fast.
-        _time(system, first._replace(row="anabranch-float32", rounds=1), (), waits=False)
+        # `auto` takes a link for slow until an earlier run has shown that it is fast. A site reports
+        # the rate of an upload with its next one.
+        _time(system, first._replace(row="anabranch-float32", rounds=2), (), waits=False)
 
 
 def measure(system: System, key: Key, settings: Sequence[str], waits: bool) -> Result:

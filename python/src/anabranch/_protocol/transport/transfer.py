@@ -165,7 +165,9 @@ class Transfers(Observer):
         # The waits were then for a busy broker, which compression would only give more work. Links are
         # rarely slower downstream. A quota counts bytes, so under one the mean rate is what matters.
         self._proven_rate = pace.peak if pace.peak >= FAST and not is_limited else 0.0
-        self.rates = {direction: max(rate, self._proven_rate) for direction, rate in self.rates.items()}
+        if self._proven_rate:
+            known = {"upload": 0.0, **self.rates}
+            self.rates = {direction: max(rate, self._proven_rate) for direction, rate in known.items()}
 
     def uploaded(self) -> None:
         """The brokers have the whole update."""

@@ -59,9 +59,11 @@ class _WhileItPays:
 
 def with_rates(metrics: dict[str, float], plan: Fields, rates: Mapping[str, float],
                throttled_seconds: float = 0) -> dict[str, float]:
-    """Adds the slow directions and a quota's delay to an update's metrics, if the job asks and they fit."""
-    slow = {f"{PREFIX}{direction}-rate": rate for direction, rate in rates.items() if rate < SLOW}
+    """Adds the link's rates and a quota's delay to an update's metrics, if the job asks and they fit."""
+    # The job compresses the model for a site that reports a download rate, so only a slow one is reported.
+    link = {f"{PREFIX}{direction}-rate": rate for direction, rate in rates.items()
+            if direction == "upload" or rate < SLOW}
     if throttled_seconds:
-        slow[THROTTLED] = throttled_seconds
+        link[THROTTLED] = throttled_seconds
     is_asked = MODE in plan["training"]["extra"] and not plan["training"].get("noise")
-    return {**metrics, **slow} if is_asked and len(metrics) + len(slow) <= MAX_METRICS else metrics
+    return {**metrics, **link} if is_asked and len(metrics) + len(link) <= MAX_METRICS else metrics

@@ -18,7 +18,7 @@ public enum Lossless {
   /** The metric in which a client reports slow downloads, in bytes per second. */
   public static final String DOWNLOAD_RATE = PlanExtras.PREFIX + "download-rate";
 
-  /** The same for uploads. */
+  /** The metric in which a client reports the rate of its uploads, whether slow or fast. */
   public static final String UPLOAD_RATE = PlanExtras.PREFIX + "upload-rate";
 
   /** The metric in which a client reports how long a quota held its previous upload back. */

@@ -130,8 +130,10 @@ final class CompressionAdvice {
     return update.metrics().getOrDefault(Lossless.DOWNLOAD_RATE, 0.0);
   }
 
+  /** 0 for a fast link too, where the time for encoding would make the estimate wrong. */
   private static double upRate(Submission update) {
-    return update.metrics().getOrDefault(Lossless.UPLOAD_RATE, 0.0);
+    double rate = update.metrics().getOrDefault(Lossless.UPLOAD_RATE, 0.0);
+    return rate < CompressionChoice.FAST_RATE ? rate : 0;
   }
 
   private static double saving(Submission update, long bytes, double bits, double rate) {

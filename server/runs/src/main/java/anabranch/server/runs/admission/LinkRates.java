@@ -12,7 +12,6 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
-import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -24,9 +23,6 @@ import java.util.stream.Stream;
 final class LinkRates {
   private static final int RUNS = 20;
   private static final int REPORTS_PER_RUN = 20;
-
-  /** A smaller update may reach the job in one piece, however long it has travelled. */
-  private static final long FEWEST_TIMED_BYTES = 8 << 20;
 
   private LinkRates() {}
 
@@ -42,7 +38,7 @@ final class LinkRates {
     for (Run run : trainings.subList(Math.max(0, trainings.size() - RUNS), trainings.size())) {
       for (RoundReport report : firstReports(run)) {
         for (Contribution update : report.contributions()) {
-          rateOf(update, report.timing()).ifPresent(rate -> rates.put(update.clientId(), rate));
+          rateOf(update).ifPresent(rate -> rates.put(update.clientId(), rate));
         }
       }
     }
@@ -55,23 +51,11 @@ final class LinkRates {
         .min();
   }
 
-  /** Sites report only slow links. A fast one shows in the time that all updates took to arrive. */
-  private static OptionalDouble rateOf(Contribution update, RoundReport.Timing timing) {
-    OptionalDouble reported =
-        Stream.of(Lossless.DOWNLOAD_RATE, Lossless.UPLOAD_RATE)
-            .mapToDouble(name -> update.metrics().getOrDefault(name, 0.0))
-            .filter(rate -> rate > 0)
-            .min();
-    if (reported.isPresent()
-        || timing.firstUpdateAt() == null
-        || update.payloadBytes() < FEWEST_TIMED_BYTES) {
-      return reported;
-    }
-    long millis = Duration.between(timing.firstUpdateAt(), timing.closedAt()).toMillis();
-    double atLeast = 1000.0 * update.payloadBytes() / Math.max(1, millis);
-    return atLeast < CompressionChoice.FAST_RATE
-        ? OptionalDouble.empty()
-        : OptionalDouble.of(atLeast);
+  private static OptionalDouble rateOf(Contribution update) {
+    return Stream.of(Lossless.DOWNLOAD_RATE, Lossless.UPLOAD_RATE)
+        .mapToDouble(name -> update.metrics().getOrDefault(name, 0.0))
+        .filter(rate -> rate > 0)
+        .min();
   }
 
   private static List<RoundReport> firstReports(Run run) {

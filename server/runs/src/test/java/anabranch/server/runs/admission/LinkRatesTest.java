@@ -17,7 +17,6 @@ import org.junit.jupiter.api.io.TempDir;
 
 class LinkRatesTest {
   private static final List<String> SITES = List.of("east", "west");
-  private static final long LARGE = 80_000_000;
   private static final String LEDGER =
       "{\"received\":0,\"folded\":0,\"late\":0,\"surplus\":0,\"duplicate\":0,\"rejected\":0,\"expired\":0,\"open\":0}";
 
@@ -26,21 +25,24 @@ class LinkRatesTest {
 
   @Test
   void theNewestRateOfTheSlowestSiteCounts() throws IOException {
-    store(report("east", 100, "\"anabranch.download-rate\":1000"));
-    store(report("east", 100, "\"anabranch.download-rate\":9000,\"anabranch.upload-rate\":5000"));
-    store(report("north", 100, "\"anabranch.download-rate\":10"));
-    store(report("east", 100, ""));
+    store(report("east", "\"anabranch.download-rate\":1000"));
+    store(report("east", "\"anabranch.download-rate\":9000,\"anabranch.upload-rate\":5000"));
+    store(report("north", "\"anabranch.download-rate\":10"));
+    store(report("east", ""));
 
     assertThat(LinkRates.slowest(SITES, runs)).hasValue(5000);
   }
 
   @Test
   void linksAreFastOnlyOnceEverySiteHasShownIt() throws IOException {
-    store(report("east", LARGE, "") + report("west", 100, ""));
+    store(report("east", "\"anabranch.upload-rate\":4e7") + report("west", ""));
     assertThat(LinkRates.slowest(SITES, runs)).isEmpty();
 
-    store(report("west", LARGE, ""));
-    assertThat(LinkRates.slowest(SITES, runs)).hasValue(LARGE / 2.0);
+    // A site's first download may have waited for a busy server.
+    store(
+        report("west", "\"anabranch.download-rate\":1000")
+            + report("west", "\"anabranch.upload-rate\":9e7"));
+    assertThat(LinkRates.slowest(SITES, runs)).hasValue(4e7);
   }
 
   @Test
@@ -56,8 +58,7 @@ class LinkRatesTest {
     Files.writeString(runs.getLast().reports(), reports);
   }
 
-  /** All updates of the round have arrived within two seconds. */
-  private static String report(String site, long bytes, String metrics) {
+  private static String report(String site, String metrics) {
     return """
     {"federation":"f","incarnation":1,"round":1,"stage":1,"outcome":"COMPLETED","modelVersion":1,\
     "note":"","cohort":{"eligible":2,"quorum":2,"clientIds":["east","west"],"answering":0},\
@@ -65,8 +66,8 @@ class LinkRatesTest {
     "closedAt":"2027-01-01T08:00:12.000Z"},"metrics":{},\
     "traffic":{"recordBytes":1,"payloadBytes":1,"denseBytes":1},\
     "contributions":[{"clientId":"%s","staleness":0,"weight":1,"scale":1,"bufferScale":1,\
-    "trainedBlocks":[],"payloadBytes":%d,"metrics":{%s}}],"ledger":%4$s,"total":%4$s}
+    "trainedBlocks":[],"payloadBytes":1,"metrics":{%s}}],"ledger":%3$s,"total":%3$s}
     """
-        .formatted(site, bytes, metrics, LEDGER);
+        .formatted(site, metrics, LEDGER);
   }
 }
