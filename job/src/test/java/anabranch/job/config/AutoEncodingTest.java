@@ -31,7 +31,8 @@ class AutoEncodingTest {
           masked | 50  |                                | shared-grid         | bounded-error(0.25)
           masked | 2   | downlink.preset=none           | shared-grid         | none
           plain  | 150 |                                | dense-i16           | dense-i16
-          masked | 150 |                                | dense-f32           | dense-i16
+          masked | 150 |                                | shared-grid         | bounded-error(0.25)
+          masked | 150 | round.limit=4                  | dense-f32           | dense-i16
           plain  | 900 |                                | dense-f32           | none
           plain  | 2   | round.limit=4                  | dense-i16           | dense-i16
           plain  | 2   | cohort.size=3                  | dense-i16           | dense-i16

@@ -74,7 +74,8 @@ public record CompressionChoice(Level level, String reason) {
     if (model.trainsEmbedding()) {
       return new CompressionChoice(Level.INT16, "fewer bits cost a trained embedding accuracy");
     }
-    if (rate.orElse(0) >= FAST_RATE) {
+    // An exact masked value has 54 bits, which take longer than the grid even on loopback.
+    if (rate.orElse(0) >= FAST_RATE && policy.privacy().kind() != Protection.Kind.MASKED) {
       return new CompressionChoice(Level.INT16, "all sites have fast links");
     }
     String link =
