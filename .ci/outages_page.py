@@ -156,8 +156,11 @@ def rollback(operator, study):
     expect(operator.home.locator("#waiting")).to_be_hidden()
     actions = [(each["action"], each["detail"]) for each in study.runs.audit_log()
                if each["run"] == run and each["action"] not in ("submitted", "downloaded")]
-    assert actions == [("paused", ""), ("paused", "for a rollback"), ("rolled back", "to version 1"),
-                       ("limited", "round.limit=6"), ("resumed", "")], actions
+    assert ("refused", f"POST /run/{run}/rollback/999: {refusal}") in actions, actions
+    # How often the page was refused with its old token depends on the timing of the restart.
+    assert [each for each in actions if each[0] != "refused"] == [
+        ("paused", ""), ("paused", "for a rollback"), ("rolled back", "to version 1"),
+        ("limited", "round.limit=6"), ("resumed", "")], actions
 
 
 def main():
