@@ -131,7 +131,8 @@ def test_a_slow_link_gets_advice_and_then_informs_the_choice(study):
         study.relay.bytes_per_second = None
     auto = study.runs.submit(study.app)
 
-    assert re.search(r"advice +transfers took much of the round: encoding.preset: auto would save about \d+",
+    # The run is too short for auto to choose the grid.
+    assert re.search(r"advice +transfers took .*: encoding.preset: shared-grid would save about \d+",
                      study.command("operator", "run", "show", dense.id))
     assert "because the slowest site has" in study.command("operator", "run", "show", auto.id)
     assert study.ended(auto).digest == study.first.digest

@@ -101,8 +101,9 @@ final class CompressionAdvice {
     if (auto.level() == CompressionChoice.Level.FEW_BITS) {
       return new Remedy(AUTO, bits, BOUNDED_BITS, " (it chooses %s)".formatted(preset.get()));
     }
-    if (auto.level() == CompressionChoice.Level.INT16 && policy.downlink() == null) {
-      return new Remedy(AUTO, isMasked ? UNCHANGED : Short.SIZE, Short.SIZE, "");
+    // Under masks, 16 bits leave the upload as it is, which is most of the traffic.
+    if (auto.level() == CompressionChoice.Level.INT16 && policy.downlink() == null && !isMasked) {
+      return new Remedy(AUTO, Short.SIZE, Short.SIZE, "");
     }
     return new Remedy(
         "encoding.preset: " + preset.get(),
