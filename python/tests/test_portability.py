@@ -22,6 +22,8 @@ from anabranch._site.policy.site_config import SiteConfig
 
 def imports_at_the_top(file):
     for node in ast.parse(file.read_text("utf-8")).body:
+        if getattr(node, "is_lazy", False):  # it runs at its first use, like an import in a function
+            continue
         if isinstance(node, ast.Import):
             yield from (each.name for each in node.names)
         elif isinstance(node, ast.ImportFrom):
