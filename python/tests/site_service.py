@@ -45,6 +45,11 @@ def is_alive(pid):
         return False
 
 
+def has_ended(pid):
+    """A site kills an app's process, but is not its parent and so does not wait for it."""
+    return until(lambda: not is_alive(pid))
+
+
 def replace(file, text):
     file.with_suffix(".new").write_text(text)
     file.with_suffix(".new").replace(file)

@@ -8,7 +8,7 @@ import shutil
 from unittest import mock
 
 import pytest
-from site_service import Service, is_alive, until
+from site_service import Service, has_ended, is_alive, until
 from test_standing_site import site as site
 
 from anabranch._base import documents
@@ -76,7 +76,7 @@ def test_a_site_works_only_while_it_is_admitted_and_alone(service):
     ((pid,),) = until(lambda: service.starts)
     census = publish(own["place"], True)
     service.reports("this site runs twice")
-    assert not is_alive(pid) and report_of(service)["process"] == {**own, "seen": census}
+    assert has_ended(pid) and report_of(service)["process"] == {**own, "seen": census}
 
     publish(own["place"], False)
     until(lambda: len(service.starts) == 2)

@@ -6,7 +6,7 @@ import json
 import sys
 
 import pytest
-from site_service import Service, is_alive, until
+from site_service import Service, has_ended, until
 
 from anabranch._commands.site_command import site as site_command
 from anabranch._site import downloads
@@ -44,7 +44,7 @@ def test_a_site_declines_one_run_of_approved_code(site, command):
 
     command("decline", "1", "--reason", "No ethics vote yet")
     site.reports("refused: the site has declined this run: No ethics vote yet")
-    assert not is_alive(pid) and site.status(2) == "ready: "
+    assert has_ended(pid) and site.status(2) == "ready: "
     assert "the site has declined this run" in command("review")
     command("decline", "1", "--undo")
     until(lambda: len(site.starts) == 2)

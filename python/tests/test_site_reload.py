@@ -7,7 +7,7 @@ import hashlib
 import sys
 
 import pytest
-from site_service import WAITS, Service, is_alive, until
+from site_service import WAITS, Service, has_ended, until
 from test_standing_site import site as supervised  # noqa: F401
 
 from anabranch._apps import signatures
@@ -43,7 +43,7 @@ def test_a_removed_reviewer_stops_a_run_and_a_removed_column_is_refused(site):
     pid = until(lambda: site.starts)[0][0]
     site.configure("data.train: .\nstatistics.train: [sex]")
     site.reports("refused: statistics.train in site.yaml lacks age", 2)
-    assert "awaits approval" in site.status(1) and not is_alive(pid)
+    assert "awaits approval" in site.status(1) and has_ended(pid)
     assert "site.yaml has changed: reviewers, statistics" in site.output
 
 
@@ -54,7 +54,7 @@ def test_a_broken_file_pauses_a_run_until_it_is_repaired(site):
     pid = until(lambda: site.starts)[0][0]
     site.configure("privacy:\n  min_row: 20")
     site.reports("waiting: the site's settings")
-    assert not is_alive(pid) and "unknown key 'privacy.min_row'" in site.output
+    assert has_ended(pid) and "unknown key 'privacy.min_row'" in site.output
     site.configure("data.train: .")
     assert until(lambda: site.starts[1:])[0][1:] == ["train"]
 
