@@ -9,9 +9,12 @@ from grid_rounds import GridRounds
 from test_shared_low_rank import plan
 
 from anabranch import PrivacyFloor
+from anabranch._protocol.codec._integer_rotation import IntegerRotation
 from anabranch._protocol.codec._lanes import FINE_LEVELS, lanes_of, packed, unpacked
+from anabranch._protocol.codec._rotated_grid import RotatedGrid
 from anabranch._protocol.codec._shared_low_rank import LAYOUT, LowRankEncoder, Terms, residual_marks
 from anabranch._protocol.codec.lookahead import Delayed, looks_ahead
+from anabranch._protocol.codec.transform import Rotation
 from anabranch._protocol.privacy.masks import prime
 from anabranch._protocol.privacy.protector import Protector
 from anabranch._protocol.transport.transfer import upload_bytes
@@ -25,6 +28,32 @@ SHAPES = [(77, 130), (77,), (1,), (5000,)]
 def grid_plan(**changes):
     made = plan(**{LAYOUT: "4"} | changes)
     return made | {"encoding": made["encoding"] | {"preset": "shared-grid"}}
+
+
+@pytest.mark.parametrize("length", [1, 2, 129, 1000, 4096, 8191, 131_072])
+def test_the_rotation_of_integers_is_that_of_the_protocol(length):
+    integers = np.random.default_rng(length).integers(-4096, 4097, length).astype(np.float32)
+    quick, plain = IntegerRotation(-length, length), Rotation(-length, length)
+
+    np.testing.assert_allclose(quick.inverse(integers.copy(), 3), 3 * plain.inverse(integers.astype(float)),
+                               rtol=2e-7)
+    np.testing.assert_allclose(quick.forward(integers.copy(), 1), plain.forward(integers), atol=0.01)
+
+
+def test_the_sums_of_a_rotation_are_exact_even_if_one_run_has_all_the_energy(monkeypatch):
+    forward, sums = IntegerRotation.forward, []
+
+    def measured(rotation, integers, factor):
+        sums.append(np.abs(integers.astype(float)).reshape(-1, 4096).sum(1).max())
+        return forward(rotation, integers, factor)
+
+    monkeypatch.setattr(IntegerRotation, "forward", measured)
+    grid = RotatedGrid(131_072, 4, lanes_of(4, 0), 5)
+    values = np.zeros(grid.length, np.float32)
+    values[grid.order()[:4096]] = 0.9999 * 32**0.5  # the root mean square is just below a power of two
+    grid.encode(values, 0, 1, 64)
+
+    assert 2**23 < sums[0] <= 2**24
 
 
 def by_site(values):

@@ -35,6 +35,8 @@ def shapes(manifest: Fields, segment: Fields) -> list[tuple[int, int]]:
     start, end = segment["offset"], segment["offset"] + segment["length"]
     parts = {}
     for tensor in manifest["blocks"][segment["block"]]["tensors"]:
+        if tensor["offset"] >= end:
+            continue
         shape = tensor["shape"]
         length = min(tensor["offset"] + math.prod(shape), end) - max(tensor["offset"], start)
         if tensor["role"] != "LOCAL" and length > 0:

@@ -7,6 +7,7 @@ import functools
 from typing import NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 
 from anabranch._base.primes import prime
 from anabranch._protocol.codec._directions import Integers
@@ -41,7 +42,7 @@ def words_for(values: int, digits: int) -> int:
     return -(-values // digits)
 
 
-def packed(values: Integers, digits: int, limit: int) -> Integers:
+def packed(values: npt.NDArray[np.signedinteger], digits: int, limit: int) -> Integers:
     """The first value is the lowest digit. limit: the largest magnitude of a digit's sum over all sites"""
     words = np.zeros(words_for(len(values), digits), np.int64)
     for digit in range(digits):

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._protocol.codec._directions import NO_SCALE, Integers, range_of
+from anabranch._protocol.codec._integer_rotation import IntegerRotation
 from anabranch._protocol.codec._lanes import FINE_LEVELS, Lanes, packed, words_for
 from anabranch._protocol.codec.splitmix import draw
 from anabranch._protocol.codec.transform import Rotation
@@ -20,7 +21,9 @@ COARSE_STEP, FINE_STEP = 1.5, 0.125  # in root mean squares of the largest site'
 HEADER_VALUES, SIZE_DIGITS = 64, 55
 MAX_WEIGHT = (3**(HEADER_VALUES - SIZE_DIGITS) - 1) // 2
 MIN_SIZE_EXPONENT, MAX_SIZE_EXPONENT = -56, 16  # of a round without a scale
-LARGEST_UNITS = 2.0**100  # keeps the rotation's sums within float32
+# Of the root mean square, when the values become integers. Even if one run has all the energy of a segment,
+# its magnitudes then add up to less than 2^24.
+PRECISION_BITS = 9
 
 
 class RotatedGrid(NamedTuple):
@@ -74,12 +77,14 @@ class RotatedGrid(NamedTuple):
             return np.zeros(self.words, np.int64), np.zeros(self.length, np.float32)
         # Without a scale, a site assumes that the heaviest site has changed the tensor as much as it has.
         size = _bounded(own * heaviest, max_exponent) if scale == NO_SCALE else range_of(scale)
-        order, rotation, step = self.order(), self.rotation(), self.step(size)
-        units = np.multiply(values.take(order), 1 / step, dtype=np.float64)
-        if own * self.length / step > LARGEST_UNITS:  # otherwise no value can be that large
-            units.clip(-LARGEST_UNITS, LARGEST_UNITS, out=units)
-        rotated = rotation.forward(units.astype(np.float32))
-        multiples = np.rint(rotated.clip(-self.levels, self.levels, out=rotated)).astype(np.int16)
+        order, rotation = self.order(), IntegerRotation(draw(self.seed, 0), self.length)
+        step, exponent = self.step(size), math.frexp(own)[1] - PRECISION_BITS
+        multiples = values.take(order)
+        for part in exponent // 2, exponent - exponent // 2:  # the whole factor may exceed float32
+            multiples *= np.float32(2.0**-part)
+        rotation.forward(np.rint(multiples, out=multiples), 2.0**exponent / step)
+        np.rint(multiples.clip(-self.levels, self.levels, out=multiples), out=multiples)
+        words = packed(multiples.astype(np.int32), self.digits, self.sites * self.levels)
         if scale == NO_SCALE:
             spread = math.sqrt(np.square(multiples, dtype=np.float64).mean()) / self.levels
             header = _own_size(size if spread else _bounded(own, max_exponent), spread)
@@ -87,8 +92,7 @@ class RotatedGrid(NamedTuple):
             header = np.zeros(HEADER_VALUES, np.int64)
             header[min(max(scale_above(own) - scale + HEADER_VALUES // 2, 0), HEADER_VALUES - 1)] = 1
         sent = np.empty(self.length, np.float32)
-        sent[order] = (rotation.inverse(multiples) * step).astype(np.float32)
-        words = packed(multiples.astype(np.int64), self.digits, self.sites * self.levels)
+        sent[order] = rotation.inverse(multiples, step)
         return np.concatenate([packed(header, self.lanes.coarse, self.sites), words]), sent
 
 

@@ -152,7 +152,9 @@ class Terms(NamedTuple):
 
     def on_grid(self, manifest: Fields, segment: Fields) -> list[slice]:
         """The runs of a segment's elements that go on a rotated grid."""
-        pieces = self.pieces(manifest, segment) if self.has_grids else []
+        return self.runs_on_grid(self.pieces(manifest, segment)) if self.has_grids else []
+
+    def runs_on_grid(self, pieces: list[Piece]) -> list[slice]:
         ends = itertools.accumulate(piece.rows * piece.columns for piece in pieces)
         return [slice(end - piece.rows * piece.columns, end)
                 for piece, end in zip(pieces, ends, strict=True) if self.rotated(piece, 0)]
@@ -179,6 +181,7 @@ class LowRankEncoder:
         self.terms, self._manifest, self._published = terms, manifest, published
         self.weight, self.heaviest = 1, 1.0
         self._last: tuple[int, Directions] | None = None
+        self._pieces_by_segment: dict[int, list[Piece]] = {}
 
     def with_residual(self, segment: Fields, change: Floats, residual: Floats | None
                       ) -> tuple[Floats, Floats | None]:
@@ -188,7 +191,7 @@ class LowRankEncoder:
         what the model lacks, and does not grow if heavier sites leave. Without an earlier sum there is no
         telling by how much the job will multiply the next, so the residual waits.
         """
-        if not (runs := self.terms.on_grid(self._manifest, segment)):
+        if not (runs := self.terms.runs_on_grid(self._pieces(segment))):
             return change if residual is None else change + residual, None
         values, waiting = change.copy(), np.zeros(len(change), np.float32)
         gain = self._directions(segment).gain
@@ -198,9 +201,14 @@ class LowRankEncoder:
                 waiting[run] = residual[run]
         return values if residual is None else values + (residual - waiting), waiting
 
+    def _pieces(self, segment: Fields) -> list[Piece]:
+        if segment["index"] not in self._pieces_by_segment:
+            self._pieces_by_segment[segment["index"]] = self.terms.pieces(self._manifest, segment)
+        return self._pieces_by_segment[segment["index"]]
+
     def _directions(self, segment: Fields) -> Directions:
         if self._last is None or self._last[0] != segment["index"]:
-            index, pieces = segment["index"], self.terms.pieces(self._manifest, segment)
+            index, pieces = segment["index"], self._pieces(segment)
             try:
                 self._last = index, Directions.read(self._published(index), pieces, self.terms.tag)
             except Refused as problem:
@@ -211,7 +219,7 @@ class LowRankEncoder:
         """Returns a segment's words, and the values that they stand for. values: from `with_residual`"""
         if self.weight > self.terms.total_weight:
             raise SitOut("this site weighs more than the plan's total weight")
-        pieces, seed = self.terms.pieces(self._manifest, segment), self.terms.seed_of(segment)
+        pieces, seed = self._pieces(segment), self.terms.seed_of(segment)
         directions = self._directions(segment)
         gain = np.float32(_expected(directions.gain))
         words: list[Integers] = []

@@ -48,7 +48,10 @@ def steps(n: int) -> npt.NDArray[np.uint64]:
 
 def draw(seed: int, number: int) -> int:
     """One draw, 0 to 2^64 - 1."""
-    return int(draws(seed, 1, number)[0])
+    z = (seed + (number + 1) * int(GAMMA)) % 2**64
+    for shift, factor in FACTORS:
+        z = (z ^ z >> int(shift)) * int(factor) % 2**64
+    return z ^ z >> int(LAST_SHIFT)
 
 
 def subset(seed: int, share: float, n: int) -> npt.NDArray[np.intp]:

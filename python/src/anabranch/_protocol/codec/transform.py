@@ -91,8 +91,7 @@ class Rotation:
         signs = (self.flips >> np.uint64(32)).astype(np.uint32)
         return self.hadamard((x.view(np.uint32) ^ signs).view(np.float32))
 
-    def inverse(self, y: Doubles | npt.NDArray[np.int16]) -> Doubles:
-        """Integers give the same result sooner. The sum of a run's magnitudes must fit their type."""
+    def inverse(self, y: Doubles) -> Doubles:
         return (self.hadamard(y).view(np.uint64) ^ self.flips).view(np.float64)
 
     def hadamard(self, x: npt.NDArray[Any]) -> npt.NDArray[Any]:
@@ -214,7 +213,8 @@ def hadamard(x: npt.NDArray[Any]) -> npt.NDArray[Any]:
     x = butterflies(x.reshape(-1, low).T)
     x = butterflies(x.reshape(-1, m // low).T)
     x = x.reshape(m, count).T.ravel()
-    return x * (1 / math.sqrt(m))
+    x *= x.dtype.type(1 / math.sqrt(m))
+    return x
 
 
 def butterflies(x: npt.NDArray[Any]) -> npt.NDArray[Any]:

@@ -43,9 +43,11 @@ class PublishedDirections:
         """Stores a record of the deltas topic that has a negative version."""
         version, change = (-record["version"]).to_bytes(VERSION_BYTES, "little"), record["change"]
         with self._lock, writing_to(self._folder):
-            # Overwriting a file makes ext4 write it to the disk, which a cache does not need.
-            held_files.discard(self._file(change["segment"]))
-            held_files.write_bytes(self._file(change["segment"]), version + change["values"])
+            # Emptying a file would make ext4 write it to the disk, and replacing it is slow too.
+            (file := self._file(change["segment"])).touch()
+            with open(file, "r+b", opener=held_files.opener) as stream:
+                stream.write(version + change["values"])
+                stream.truncate()
 
     def of_plan(self, topics: Topics, announcement: Fields, manifest: Fields, warn: Callable[[str], None]
                 ) -> Callable[[int], bytes]:

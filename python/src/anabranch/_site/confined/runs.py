@@ -34,6 +34,7 @@ from anabranch._site.confined.remote_trainer import RemoteClient, RemoteTrainer,
 from anabranch._site.worker_config import WorkerConfig
 from anabranch._training.join.console import SiteConsole
 from anabranch._training.join.rounds import take_part_until_loaded
+lazy from anabranch._base.memory.allocator import ADAPTED, unmapping_from
 lazy from anabranch._base.memory.process import Meter, eager_free
 
 MAX_SCORE_CHARACTERS = 300
@@ -63,7 +64,9 @@ def take_part(invitation: Invitation, folder: pathlib.Path, config: WorkerConfig
 def _sharing_budget(limit: int | None) -> Generator[Callable[[], int]]:
     """Yields what measures the worker's growth. The app's process plans for both."""
     if not limit or sys.platform != "linux":
-        yield lambda: 0
+        # By default, glibc would return each segment's temporary arrays to Linux, and fault them in again.
+        with unmapping_from(ADAPTED) if sys.platform == "linux" else contextlib.nullcontext():
+            yield lambda: 0
         return
     with eager_free(), has_budget.set(True):
         meter = Meter(limit, shared=False)
