@@ -58,7 +58,9 @@ record IntegerGrid(int step, long bits) {
 
   static double level(double value, double step) {
     double exact = value / step;
-    return Math.abs(exact) < DEAD_ZONE ? 0 : Math.rint(exact);
+    // All ones outside the dead zone. A branch would be mispredicted for every third value.
+    long isKept = ~Double.doubleToRawLongBits(Math.abs(exact) - DEAD_ZONE) >> Long.SIZE - 1;
+    return Double.longBitsToDouble(Double.doubleToRawLongBits(Math.rint(exact)) & isKept);
   }
 
   /** The entropy of magnitudes with these counts, plus a bit for each sign. */

@@ -4,7 +4,6 @@ package anabranch.protocol.codec;
 import anabranch.protocol.codec.MalformedUpdateException.Reason;
 import java.io.ByteArrayOutputStream;
 import java.nio.ByteBuffer;
-import java.util.Arrays;
 import java.util.BitSet;
 import java.util.List;
 
@@ -17,38 +16,53 @@ final class PackedIntegers {
 
   /** Returns the sections that hold the concatenation of the runs. */
   static List<byte[]> write(List<double[]> runs) {
-    BitSet nonzero = new BitSet();
-    BitSet negative = new BitSet();
-    BitSet large = new BitSet();
-    ByteArrayOutputStream magnitudes = new ByteArrayOutputStream();
-    ByteArrayOutputStream escaped = new ByteArrayOutputStream();
-    int count = 0;
-    int listed = 0;
+    int count = runs.stream().mapToInt(run -> run.length).sum();
+    byte[] nonzero = new byte[(int) Payload.bytesFor(count)];
+    int[] listed = new int[count + 1];
+    int length = 0;
+    int first = 0;
     for (double[] run : runs) {
-      for (int i = 0; i < run.length; i++) {
-        if (run[i] == 0) {
-          continue;
-        }
-        int magnitude = Math.abs((int) run[i]);
-        nonzero.set(count + i);
-        negative.set(listed, run[i] < 0);
-        if (magnitude > 1) {
-          large.set(listed);
-          magnitudes.write(Math.min(magnitude, ESCAPE));
-        }
-        for (int shift = 0; magnitude >= ESCAPE && shift < Integer.SIZE; shift += Byte.SIZE) {
-          escaped.write(magnitude >> shift);
-        }
-        listed++;
-      }
-      count += run.length;
+      length = list(run, first, nonzero, listed, length);
+      first += run.length;
     }
-    magnitudes.writeBytes(escaped.toByteArray());
+    byte[] negative = new byte[(int) Payload.bytesFor(length)];
+    byte[] large = new byte[negative.length];
+    byte[] magnitudes = new byte[length + 1];
+    ByteArrayOutputStream escaped = new ByteArrayOutputStream();
+    int taken = 0;
+    for (int i = 0; i < length; i++) {
+      int magnitude = Math.abs(listed[i]);
+      int isLarge = 1 - magnitude >>> 31;
+      negative[i >> 3] |= (byte) (listed[i] >>> 31 << (i & 7));
+      large[i >> 3] |= (byte) (isLarge << (i & 7));
+      magnitudes[taken] = (byte) Math.min(magnitude, ESCAPE);
+      taken += isLarge;
+      for (int shift = 0; magnitude >= ESCAPE && shift < Integer.SIZE; shift += Byte.SIZE) {
+        escaped.write(magnitude >> shift);
+      }
+    }
+    ByteBuffer rest = ByteBuffer.allocate(taken + escaped.size());
     return List.of(
-        bytes(nonzero, count),
-        bytes(negative, listed),
-        bytes(large, listed),
-        magnitudes.toByteArray());
+        nonzero,
+        negative,
+        large,
+        rest.put(magnitudes, 0, taken).put(escaped.toByteArray()).array());
+  }
+
+  /**
+   * Appends a run's nonzero integers, and returns their new number. It has no branch, because the
+   * processor could not predict one on rounded noise.
+   */
+  private static int list(double[] run, int first, byte[] nonzero, int[] listed, int length) {
+    int end = length;
+    for (int i = 0; i < run.length; i++) {
+      int integer = (int) run[i];
+      int isListed = (integer | -integer) >>> 31;
+      nonzero[first + i >> 3] |= (byte) (isListed << (first + i & 7));
+      listed[end] = integer;
+      end += isListed;
+    }
+    return end;
   }
 
   /**
@@ -87,10 +101,6 @@ final class PackedIntegers {
     if (magnitude > limit) {
       throw new MalformedUpdateException(Reason.PARAMETER, "a packed integer exceeds " + limit);
     }
-  }
-
-  private static byte[] bytes(BitSet bits, int count) {
-    return Arrays.copyOf(bits.toByteArray(), (int) Payload.bytesFor(count));
   }
 
   private static BitSet bitmap(ByteBuffer content, int count) {
