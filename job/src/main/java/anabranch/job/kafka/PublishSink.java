@@ -36,10 +36,16 @@ public final class PublishSink {
   private static final int REQUEST_BYTES = 8 << 20;
 
   /**
-   * How long a small record waits for others, which then share a batch and its header of 61 bytes.
-   * It delays nothing: readers see a record after the checkpoint, which sends all that waits.
+   * Compressed deltas share a batch, which costs the broker one request and one sync. It is as
+   * large as a site's smallest fetch, so a cut connection loses no more.
    */
-  private static final Duration LINGER = Duration.ofMillis(50);
+  private static final int BATCH_BYTES = 128 << 10;
+
+  /**
+   * How long a record waits for others to fill its batch. It delays nothing: readers see a record
+   * after the checkpoint, which sends all that waits.
+   */
+  private static final Duration LINGER = Duration.ofSeconds(1);
 
   private PublishSink() {}
 
@@ -63,6 +69,7 @@ public final class PublishSink {
     return new AdminClosingSink<>(
         KafkaSink.<OutputRecord>builder()
             .setProperty("max.request.size", Integer.toString(REQUEST_BYTES))
+            .setProperty("batch.size", Integer.toString(BATCH_BYTES))
             .setProperty("linger.ms", Long.toString(LINGER.toMillis()))
             .setProperty("buffer.memory", Long.toString(BUFFER_BYTES))
             // Left to the operating system. With Kafka's 128 KiB, a segment takes several writes.
