@@ -182,6 +182,13 @@ def test_a_site_reports_the_rate_of_its_uploads_on_any_link(connect, mbit):
     assert 0.6 * mbit * MBIT < reported["anabranch.upload-rate"] <= 1.01 * mbit * MBIT
 
 
+@pytest.mark.parametrize(("by", "reports"), [("JOB", True), ("CLIENTS", False), ("TRAINING", False)])
+def test_only_a_site_that_adds_noise_itself_withholds_its_rates(by, reports):
+    plan = PLAN | {"training": PLAN["training"] | {"noise": {"by": by}}}
+
+    assert bool(slow_link.with_rates({}, plan, {"download": 1e5})) == reports
+
+
 @pytest.mark.parametrize(("mode", "mbit", "packed"), [
     ("auto", 2, range(24)), ("always", 45, range(24)), ("auto", 45, [0, 1, 7, 15, 23])])
 def test_compression_stops_where_it_takes_longer_than_it_saves(monkeypatch, mode, mbit, packed):

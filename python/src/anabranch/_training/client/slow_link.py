@@ -65,5 +65,7 @@ def with_rates(metrics: dict[str, float], plan: Fields, rates: Mapping[str, floa
             if direction == "upload" or rate < SLOW}
     if throttled_seconds:
         link[THROTTLED] = throttled_seconds
-    is_asked = MODE in plan["training"]["extra"] and not plan["training"].get("noise")
+    # A site that adds the noise itself promises to send no measurement without it.
+    noise = plan["training"].get("noise")
+    is_asked = MODE in plan["training"]["extra"] and (not noise or noise["by"] == "JOB")
     return {**metrics, **link} if is_asked and len(metrics) + len(link) <= MAX_METRICS else metrics
