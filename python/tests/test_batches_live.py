@@ -2,7 +2,10 @@
 """Large updates in submitted runs of a real `serve`, with TLS and signatures."""
 
 import contextlib
+import os
+import pathlib
 import struct
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -19,8 +22,6 @@ import time
 
 import numpy as np
 
-from anabranch._training.client import batches
-
 
 def make_model(extra):
     return {"w": np.zeros(int(extra["size"]), np.float32)}
@@ -29,8 +30,6 @@ def make_model(extra):
 def load_data(paths, extra):
     global HOME
     HOME = pathlib.Path(paths["table"]).parent
-    # Batches are used also on a busy machine, and again right after a fault.
-    batches.SLOW, batches.QUICK, batches.SLOW_SECONDS = 0, 3600, 0
     return {"data": (np.zeros((10, 1)),)}
 
 
@@ -39,6 +38,15 @@ def fit(model, ask, x):
         time.sleep(0.1)
     steps = np.random.default_rng(ask.round).integers(-8, 8, len(model["w"]), np.int8)
     model["w"] += steps * np.float32(3 / 64 if HOME.name == "north" else 1 / 64)
+"""
+# A site's worker uses batches also on a busy machine, and again right after a fault.
+EAGER = """
+import sys
+
+if "anabranch._site.worker" in sys.orig_argv:
+    from anabranch._training.client import batches
+
+    batches.SLOW, batches.QUICK, batches.SLOW_SECONDS = 0, 3600, 0
 """
 BATCH_HEADER = struct.Struct(">qi45xi")  # first offset, length, number of records
 
@@ -49,9 +57,23 @@ class Study(Consortium):
     def __init__(self, folder):
         super().__init__(folder)
         self.relay = Relay(self.public)
+        (self.home("startup") / "sitecustomize.py").write_text(EAGER)
 
-    def serve(self):
-        super().serve(advertised=self.relay.port)
+    def _options(self, name):
+        options = super()._options(name)
+        options["env"]["PYTHONPATH"] += f"{os.pathsep}{self.home('startup')}"
+        return options
+
+    def serve(self, cores=2):
+        with mock.patch.dict(os.environ, ANABRANCH_JAVA_OPTS=f"-XX:ActiveProcessorCount={cores}"):
+            super().serve(advertised=self.relay.port)
+
+    def aggregators(self):
+        names = []
+        for file in pathlib.Path(f"/proc/{self.processes['operator'].pid}/task").glob("*/comm"):
+            with contextlib.suppress(OSError):  # the thread has ended
+                names.append(file.read_text())
+        return names.count("aggregate block\n")
 
     def invite(self, name, *more):
         # The running server writes only into its own folder, and saves starting a JVM.
@@ -109,10 +131,12 @@ def test_a_cut_or_a_kill_amid_the_batches_changes_no_bit(study):
         study.start_site("north")
 
     def kill_server():
+        assert study.aggregators() == 2
         study.kill("operator")
-        study.serve()
+        study.serve(cores=3)
+        study.until(lambda: study.aggregators() == 3)
 
-    sites, size, faults = ["north", "south"], 6_000_000, [study.relay.cut_all, kill_site, kill_server]
+    sites, size, faults = ["north", "south"], 6_000_000, [kill_server, study.relay.cut_all, kill_site]
     study.allow(sites, 0)
     run = study.submit(sites, size, len(faults))
     for number, fault in enumerate(faults, 1):

@@ -204,6 +204,10 @@ public final class FederatedLearningJob {
             .setDescription(
                 "aggregate blocks: combines the updates of each segment and"
                     + " applies the server optimizer");
+    int aggregators = Aggregators.of(env, head.manifest());
+    if (aggregators > 1) {
+      versions.setParallelism(aggregators);
+    }
 
     SingleOutputStreamOperator<OutputRecord> announcements =
         orders

@@ -7,6 +7,7 @@ import anabranch.client.topic.GlobalModel;
 import anabranch.client.topic.GlobalModelReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.ModelInitializer;
+import anabranch.job.Aggregators;
 import anabranch.job.LocalCheckpoints;
 import anabranch.job.Main;
 import anabranch.job.ReactiveMode;
@@ -379,6 +380,7 @@ public final class LocalFederation implements AutoCloseable {
     } else {
       LocalCheckpoints.enable(settings);
     }
+    settings.set(Aggregators.SLOTS, flink.slotsPerJob());
     flink.schedulerMode().ifPresent(mode -> settings.set(JobManagerOptions.SCHEDULER_MODE, mode));
     StreamExecutionEnvironment env = StreamExecutionEnvironment.getExecutionEnvironment(settings);
     env.setParallelism(start.parallelism());

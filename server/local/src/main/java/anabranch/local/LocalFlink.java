@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package anabranch.local;
 
+import anabranch.job.Aggregators;
 import anabranch.job.FlinkPaths;
 import anabranch.kafka.broker.BrokerStartException;
 import anabranch.kafka.broker.FreePort;
@@ -213,6 +214,10 @@ public final class LocalFlink implements AutoCloseable {
 
   Optional<SchedulerExecutionMode> schedulerMode() {
     return cluster.getConfiguration().getOptional(JobManagerOptions.SCHEDULER_MODE);
+  }
+
+  int slotsPerJob() {
+    return cluster.getConfiguration().get(Aggregators.SLOTS);
   }
 
   /** Whether its checkpoints outlive it. */

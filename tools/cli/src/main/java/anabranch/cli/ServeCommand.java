@@ -5,6 +5,7 @@ import anabranch.client.invitation.LocalLogin;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.KafkaConnection;
 import anabranch.client.topic.RoundReportReader;
+import anabranch.job.Aggregators;
 import anabranch.job.config.ConfigException;
 import anabranch.job.config.FederationConfig;
 import anabranch.job.kafka.CheckInTerms;
@@ -76,8 +77,9 @@ final class ServeCommand implements Callable<Integer> {
 
   @Override
   public Integer call() throws Exception {
-    // The federation that is published directly has a slot of its own.
-    int slots = 1 + maxRuns.value();
+    // The federation that is published directly has slots of its own.
+    int slotsPerJob = Aggregators.slotsPerJob();
+    int slots = (1 + maxRuns.value()) * slotsPerJob;
     FederationConfig given = options.loadOrCreate(state, spec.commandLine().getOut());
     if (!how.withoutJob()) {
       given.policy().needsNd4j().ifPresent(Nd4jCheck::require);
@@ -121,7 +123,9 @@ final class ServeCommand implements Callable<Integer> {
                     security.flink(
                         LocalFlinkSettings.keptIn(folder.flink())
                             .withWebPort(webPort)
-                            .withTaskManagers(1, slots)))
+                            .withTaskManagers(1, slots)
+                            .withProperties(
+                                Map.of(Aggregators.SLOTS.key(), Integer.toString(slotsPerJob)))))
                 .prepare()) {
       out.printf("state    %s%nbroker   %s%n", folder.path(), broker.group());
       if (!how.withoutJob()) {
