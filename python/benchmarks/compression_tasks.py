@@ -231,9 +231,17 @@ def raw(_: pathlib.Path) -> Task:
     first = model.get_parameter("0.weight")
     # Each weight and each of its steps is as small as its column is large.
     first.data /= (size := x.square().mean(0).sqrt())
-    first.register_hook(lambda gradient: gradient / size**2)  # type: ignore[no-untyped-call]
+
+    def scaled(trained: list[Any], rate: float) -> torch.optim.SGD:
+        def scale(*_: object) -> None:
+            trained[0].grad /= size**2
+
+        optimizer = torch.optim.SGD(trained, rate)
+        optimizer.register_step_pre_hook(scale)
+        return optimizer
+
     return Task(model, (x[::2], y[::2]), (x[1::2], y[1::2]), lambda _: 0.01, 50, steps=20,
-                optimizer=torch.optim.SGD, groups=torch.tensor(table["site"].to_numpy())[::2])
+                optimizer=scaled, groups=torch.tensor(table["site"].to_numpy())[::2])
 
 
 def _words(folder: pathlib.Path, split: str, buckets: int) -> Data:
@@ -289,5 +297,58 @@ def short(_: pathlib.Path) -> Task:
     return _perceptron(rounds=5)
 
 
+def wide(_: pathlib.Path) -> Task:
+    """The MLP of `bench peers`, whose matrices `shared-low-rank` projects."""
+    model = nn.Sequential(nn.Linear(784, 1024), nn.ReLU(), nn.Linear(1024, 256), nn.ReLU(),
+                          nn.Linear(256, 10))
+    return Task(model, _first(12_000, read_images("train")), read_images("t10k"), _falling(1e-3), 50,
+                steps=10)
+
+
+def convolutions(_: pathlib.Path) -> Task:
+    """A new network with group normalization, trained with momentum."""
+    def stage(inputs: int, width: int) -> list[nn.Module]:
+        return [nn.Conv2d(inputs, width, 3, 2, 1), nn.GroupNorm(4, width), nn.ReLU()]
+
+    model = nn.Sequential(nn.Unflatten(1, (1, 28, 28)), *stage(1, 16), *stage(16, 48), *stage(48, 96),
+                          nn.Flatten(), nn.Linear(96 * 16, 10))
+    return Task(model, _first(12_000, read_images("train")), read_images("t10k"), _falling(0.01), 32,
+                steps=12, optimizer=functools.partial(torch.optim.SGD, momentum=0.9))
+
+
+def counts(folder: pathlib.Path) -> Task:
+    """A linear model on word counts, of which a few columns are frequent and most are rare."""
+    def counted(split: str) -> Data:
+        words, labels = read_words(folder, split, 2048)
+        return torch.zeros(len(words), 2048).scatter_add_(1, words, (words > 0).float()), labels
+
+    return Task(nn.Linear(2048, 77), counted("train"), counted("test"), lambda _: 0.02, 64, steps=15)
+
+
+class Gated(nn.Module):
+    """Residual blocks with gates and layer normalization."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.first, self.head = nn.Linear(784, 96), nn.Linear(96, 10)
+        self.blocks = nn.ModuleList(
+            nn.Sequential(nn.LayerNorm(96), nn.Linear(96, 256), nn.GLU(), nn.Linear(128, 96))
+            for _ in range(3))
+
+    def forward(self, x: torch.Tensor) -> torch.Tensor:
+        states = self.first(x)
+        for block in self.blocks:
+            states = states + block(states)
+        logits: torch.Tensor = self.head(states)
+        return logits
+
+
+def twelve(_: pathlib.Path) -> Task:
+    """Twelve sites with weight decay."""
+    return Task(Gated(), _first(12_000, read_images("train")), read_images("t10k"), _falling(2e-3), 32,
+                steps=6, optimizer=torch.optim.AdamW, sizes=(1,) * 12)
+
+
 TASKS = {each.__name__: each for each in (head, transformer, mobilenet, lora, mlp, outputs, layers, raw,
-                                          embedding, recurrent, unequal, dominant, short)}
+                                          embedding, recurrent, unequal, dominant, short, wide,
+                                          convolutions, counts, twelve)}
