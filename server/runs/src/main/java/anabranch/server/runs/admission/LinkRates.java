@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.OptionalDouble;
+import java.util.function.BinaryOperator;
 import java.util.stream.Stream;
 
 /** What the reports of earlier runs say about the sites' links, in bytes per second. */
@@ -37,8 +38,12 @@ final class LinkRates {
     Map<String, Double> rates = new HashMap<>();
     for (Run run : trainings.subList(Math.max(0, trainings.size() - RUNS), trainings.size())) {
       for (RoundReport report : firstReports(run)) {
+        // Transfers of a few bits per value mostly time the decoding, unless the link is slow.
+        boolean hasFewBits = report.traffic().denseBytes() > 4 * report.traffic().payloadBytes();
+        BinaryOperator<Double> newer =
+            (known, rate) -> hasFewBits && known >= CompressionChoice.FAST_RATE ? known : rate;
         for (Contribution update : report.contributions()) {
-          rateOf(update).ifPresent(rate -> rates.put(update.clientId(), rate));
+          rateOf(update).ifPresent(rate -> rates.merge(update.clientId(), rate, newer));
         }
       }
     }

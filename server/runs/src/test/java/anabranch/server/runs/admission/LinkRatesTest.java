@@ -46,6 +46,19 @@ class LinkRatesTest {
   }
 
   @Test
+  void onlyALargeTransferShowsThatAFastLinkHasBecomeSlow() throws IOException {
+    String fast = "\"anabranch.upload-rate\":4e7";
+    String slow = report("west", "\"anabranch.download-rate\":1000");
+    store(report("east", fast) + report("west", fast));
+
+    store(slow.replace("\"denseBytes\":1", "\"denseBytes\":10"));
+    assertThat(LinkRates.slowest(SITES, runs)).hasValue(4e7);
+
+    store(slow);
+    assertThat(LinkRates.slowest(SITES, runs)).hasValue(1000);
+  }
+
+  @Test
   void missingAndDamagedReportsGiveNoRate() throws IOException {
     store("{\"round\":");
     runs.add(TestRuns.store(new RunStore(folder), 2, SITES, Map.of()));
