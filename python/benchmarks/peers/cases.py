@@ -55,7 +55,7 @@ UNCOMPRESSED = "flare", "flower"
 ROWS = *SETTINGS, *UNCOMPRESSED, "flare-float16", "flare-adaquant", "flare-mixed", "flower-float16"
 
 CASES = {
-    "large": Case("8 × 87 MB", "resnet34", 0, 3, ("anabranch", "anabranch-unmasked", "flare"), ("flower",)),
+    "large": Case("8 × 87 MB", "resnet34", 0, 3, ("anabranch", "anabranch-unmasked", *UNCOMPRESSED), ()),
     "mlp-2": Case("MLP", "mlp", 2, 5, ("anabranch", "flare-adaquant"), ("flower",)),
     "mlp-10": Case("MLP", "mlp", 10, 5, ("anabranch", "flare-adaquant"), ("flower", "flower-float16")),
     "resnet": Case("ResNet-18", "resnet18", 50, 3, ("anabranch", "flower-float16"), ("flower",)),
