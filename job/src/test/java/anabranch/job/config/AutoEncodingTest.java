@@ -92,6 +92,12 @@ class AutoEncodingTest {
   }
 
   @Test
+  void fewBitsOnFastLinksAreExplainedByTheMasks() throws ConfigException, IOException {
+    assertThat(choose(MLP, 150.0, MASKED + KEYS).explanation())
+        .endsWith("because exact masked updates would take longer even on these fast links");
+  }
+
+  @Test
   void aTrainedEmbeddingKeepsSixteenBits() throws ConfigException, IOException {
     assertThat(choose("20001x64,600x64,10x600", 2.0, "seed=1").settings())
         .containsEntry("encoding.preset", "dense-i16");

@@ -74,19 +74,23 @@ public record CompressionChoice(Level level, String reason) {
     if (model.trainsEmbedding()) {
       return new CompressionChoice(Level.INT16, "fewer bits cost a trained embedding accuracy");
     }
+    boolean isFast = rate.orElse(0) >= FAST_RATE;
     // An exact masked value has 54 bits, which take longer than the grid even on loopback.
-    if (rate.orElse(0) >= FAST_RATE && policy.privacy().kind() != Protection.Kind.MASKED) {
+    if (isFast && policy.privacy().kind() != Protection.Kind.MASKED) {
       return new CompressionChoice(Level.INT16, "all sites have fast links");
     }
     String link =
-        rate.isEmpty()
-            ? "the sites' rates are not known"
-            : String.format(
-                Locale.ROOT, "the slowest site has %.1f Mbit/s", rate.getAsDouble() / MBIT);
+        isFast ? "exact masked updates would take longer even on these fast links" : describe(rate);
     return obstacle(policy, sites)
         .map(key ->
             new CompressionChoice(Level.INT16, "fewer bits could cost accuracy with this " + key))
         .orElse(new CompressionChoice(Level.FEW_BITS, link));
+  }
+
+  private static String describe(OptionalDouble rate) {
+    return rate.isEmpty()
+        ? "the sites' rates are not known"
+        : String.format(Locale.ROOT, "the slowest site has %.1f Mbit/s", rate.getAsDouble() / MBIT);
   }
 
   /** The key by which a run differs from the FedAvg on which few bits were measured. */
