@@ -45,8 +45,9 @@
     <avro.version>1.12.2</avro.version>
     <bouncycastle.version>1.87</bouncycastle.version>
     <tink.version>1.24.0</tink.version>
+    <!-- The newest release for which the Kafka connector is published. -->
     <flink.version>2.3.0</flink.version>
-    <flink-connector-kafka.version>5.0.0-2.2</flink-connector-kafka.version>
+    <flink-connector-kafka.version>5.1.0-2.3</flink-connector-kafka.version>
     <!-- The connector's producer calls TransactionalRequestResult.await(), which Kafka 4.3 has removed.
          The broker shares a JVM with that client, and misbehaves with any version but its own. -->
     <kafka.version>4.2.2</kafka.version>

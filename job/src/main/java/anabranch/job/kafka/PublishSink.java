@@ -66,7 +66,7 @@ public final class PublishSink {
    * @param clientProperties what any Kafka client needs to connect
    */
   public static Sink<OutputRecord> of(Topics topics, Properties clientProperties) {
-    return new AdminClosingSink<>(
+    return new LeasedSink<>(
         KafkaSink.<OutputRecord>builder()
             .setProperty("max.request.size", Integer.toString(REQUEST_BYTES))
             .setProperty("batch.size", Integer.toString(BATCH_BYTES))

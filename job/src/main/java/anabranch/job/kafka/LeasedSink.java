@@ -2,7 +2,6 @@
 package anabranch.job.kafka;
 
 import java.io.IOException;
-import java.lang.reflect.Field;
 import java.util.Collection;
 import java.util.List;
 import org.apache.flink.api.common.eventtime.Watermark;
@@ -22,28 +21,23 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * The connector's sink, without the admin client that its writer opens and never closes, and
- * without what its writer and committer throw as they are closed.
+ * The connector's sink, which starts only under the job's lease, and without what its writer and
+ * committer throw as they are closed.
  *
  * <p>With pooled ids a writer looks once, as it starts, for transactions that a predecessor left
- * open. The client that it asks with (flink-connector-kafka 5.0.0) has a thread that outlives the
- * job and holds its classes: 17 MB of a TaskManager's metaspace for every submission.
- *
- * <p>What the writer finds open it ends, so it waits until no other job has the federation.
+ * open. What it finds open it ends, so it waits until no other job has the federation.
  *
  * <p>Since Flink 2.2 operators are closed after their task has failed, and an exception then ends
  * the TaskManager's process with all its jobs. The writer throws one if more sends have failed
  * since its task did, as they all do once somebody else has used its transactional id.
  */
-final class AdminClosingSink<T>
+final class LeasedSink<T>
     implements TwoPhaseCommittingStatefulSink<T, KafkaWriterState, KafkaCommittable>,
         SupportsPostCommitTopology<KafkaCommittable> {
 
   private static final long serialVersionUID = 1L;
 
-  private static final Logger LOG = LoggerFactory.getLogger(AdminClosingSink.class);
-
-  private static final String FIELD = "adminClient";
+  private static final Logger LOG = LoggerFactory.getLogger(LeasedSink.class);
 
   private final KafkaSink<T> sink;
   private final GroupLease lease;
@@ -51,7 +45,7 @@ final class AdminClosingSink<T>
   /**
    * @param lease without which no writer starts
    */
-  AdminClosingSink(KafkaSink<T> sink, GroupLease lease) {
+  LeasedSink(KafkaSink<T> sink, GroupLease lease) {
     this.sink = sink;
     this.lease = lease;
   }
@@ -60,37 +54,18 @@ final class AdminClosingSink<T>
   public PrecommittingStatefulSinkWriter<T, KafkaWriterState, KafkaCommittable> createWriter(
       WriterInitContext context) throws IOException {
     awaitLease(context);
-    return new Writer<>(withoutAdmin(sink.createWriter(context)));
+    return new Writer<>(sink.createWriter(context));
   }
 
   @Override
   public PrecommittingStatefulSinkWriter<T, KafkaWriterState, KafkaCommittable> restoreWriter(
       WriterInitContext context, Collection<KafkaWriterState> recovered) throws IOException {
     awaitLease(context);
-    return new Writer<>(withoutAdmin(sink.restoreWriter(context, recovered)));
+    return new Writer<>(sink.restoreWriter(context, recovered));
   }
 
   private void awaitLease(WriterInitContext context) {
     lease.awaitTakenBy(context.getJobInfo().getJobId().toString());
-  }
-
-  /** Nobody else can reach the client; the writer would open another if it needed one again. */
-  private static <W> W withoutAdmin(W writer) throws IOException {
-    try {
-      Field field = writer.getClass().getDeclaredField(FIELD);
-      field.setAccessible(true);
-      AutoCloseable admin = (AutoCloseable) field.get(writer);
-      if (admin != null) {
-        field.set(writer, null);
-        admin.close();
-      }
-      return writer;
-    } catch (Exception e) {
-      throw new IOException(
-          "%s has no admin client in '%s' that can be closed: this release of the Kafka connector differs from the one that the job was built with"
-              .formatted(writer.getClass().getName(), FIELD),
-          e);
-    }
   }
 
   @Override
