@@ -13,7 +13,7 @@ name: anabranch
 
 # One service builds each image, the first that needs it: topics, model and jobmanager.
 x-flink: &flink
-  image: anabranch/flink:0.5.1
+  image: anabranch/flink:0.6.0
   pull_policy: never
   environment:
     JOB_MANAGER_RPC_ADDRESS: jobmanager
@@ -23,7 +23,7 @@ x-flink: &flink
       rest.bind-address: 0.0.0.0
 
 x-anabranch: &anabranch
-  image: anabranch/anabranch:0.5.1
+  image: anabranch/anabranch:0.6.0
   pull_policy: never
 
 x-client: &client
@@ -35,7 +35,7 @@ x-client: &client
       condition: service_completed_successfully
 
 x-site: &site
-  image: anabranch/site:0.5.1
+  image: anabranch/site:0.6.0
   pull_policy: never
   profiles: [study]
   init: true
@@ -78,7 +78,7 @@ services:
       start_period: 10s
 
   topics:
-    image: anabranch/operator:0.5.1
+    image: anabranch/operator:0.6.0
     pull_policy: never
     build:
       context: .
@@ -288,7 +288,7 @@ services:
       retries: 12
 
   server:
-    image: anabranch/serve:0.5.1
+    image: anabranch/serve:0.6.0
     pull_policy: never
     profiles: [study]
     build:

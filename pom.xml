@@ -36,7 +36,7 @@
   <!-- Every version of every dependency and plugin stands here and nowhere else. -->
   <properties>
     <!-- python/version.py has the same value. -->
-    <anabranch.release>0.5.1.dev</anabranch.release>
+    <anabranch.release>0.6.0</anabranch.release>
     <maven.compiler.release>25</maven.compiler.release>
     <!-- For the modules in the job's jar, which users submit to Flink clusters on Java 17 or 21. -->
     <job.java.release>17</job.java.release>

@@ -7,7 +7,7 @@ import subprocess
 import time
 
 # The next release with ".dev", or this one without. pom.xml has the same value in anabranch.release.
-RELEASE = "0.5.1.dev"
+RELEASE = "0.6.0"
 # git archive replaces this with the commit's time and hash.
 ARCHIVED = "$Format:%ct %H$"
 

@@ -5,7 +5,7 @@ metadata:
   name: fashion
 spec:
   # The target "flink" of deploy/Dockerfile.
-  image: anabranch/flink:0.5.1
+  image: anabranch/flink:0.6.0
   flinkVersion: v2_3
   serviceAccount: flink
   flinkConfiguration:

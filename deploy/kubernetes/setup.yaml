@@ -56,7 +56,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: topics
-          image: anabranch/operator:0.5.1
+          image: anabranch/operator:0.6.0
           command: [./anabranch, topics, create, --config, /etc/anabranch/federation.yaml]
           securityContext:
             allowPrivilegeEscalation: false
@@ -67,7 +67,7 @@ spec:
       containers:
         - name: model
           # The built-in models need this image. For your own weights, the operator image is enough.
-          image: anabranch/anabranch:0.5.1
+          image: anabranch/anabranch:0.6.0
           command: [./anabranch, model, init, --config, /etc/anabranch/federation.yaml,
                     --model, resnet, --model-setting, "cuts=2,4,6", --if-absent]
           securityContext:
