@@ -81,6 +81,15 @@ def test_a_score_is_labelled_as_a_mean_and_has_its_version(store):
     assert re.search(r"(?m)^4 +COMPLETED +4 +-0.4796 \(version 3\)$", store.command("show", 8))
 
 
+@pytest.mark.parametrize(("scored", "is_noted"), [(3, True), (None, True), (4, False)])
+def test_show_says_how_to_score_a_final_model_that_has_no_score(store, scored, is_noted):
+    value = {"value": 0.5, "version": scored}
+    store.change("8/status.json", completedRounds=4,
+                 score={"metric": "loss", "lowerIsBetter": True, "best": value, "last": value})
+    note = r"Version 4, the final one, has no score\. .* weighted by .* 'anabranch run evaluate 8'"
+    assert bool(re.search(note, store.command("show", 8))) == is_noted
+
+
 def test_each_score_has_the_version_of_its_own_last_round(store):
     *_, last = reports = store.runs.show(8).reports()
     reports[1]["metrics"]["heldOutAuc"] = 0.7
@@ -157,6 +166,7 @@ def test_list_and_show_say_whom_a_round_waits_for(store):
     waits = r"round 3, open for 2 min \d+ s, waits for north, st_mary \(still working\), st.mary \(offline\)"
     assert re.search(waits, store.command("list")) and "server is not running" in store.errors
     assert re.search(f"running: {waits}", store.command("show", 10))
+    assert "server is not running" in store.errors
     assert store.rows("list")["10"]["waiting_for"] == "north, st.mary, st_mary"
     store.open_round({f"site-{index}": "no update yet" for index in range(20)}, waiting=300)
     assert "site-4 (no update yet) and 295 more\n" in store.command("list")

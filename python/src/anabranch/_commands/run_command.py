@@ -221,7 +221,8 @@ def _list(runs: Runs, given: Given) -> None:
 def _warn_if_outdated(shown: Sequence[Run]) -> None:
     unfinished = [run for run in shown if run.state not in ENDED and run.folder.parent not in FETCHERS]
     if unfinished and not is_serving(unfinished[0].folder.parent):
-        say("The server is not running, so this is the state in which it has left its runs.")
+        say("The server is not running, so this is the state in which it has left its runs. They continue "
+            "when it is started again.")
 
 
 def _sites(runs: Runs, given: Given) -> None:
@@ -232,8 +233,9 @@ def _sites(runs: Runs, given: Given) -> None:
 
 
 def _show(runs: Runs, given: Given) -> None:
-    _warn_if_outdated([run := runs.show(given.run)])
+    run = runs.show(given.run)
     if given.wait:
+        _warn_if_outdated([run])
         run = follow(runs, run)
     if run.task == "analysis" and runs._needs_code(run) and runs._trusts(run):
         with contextlib.suppress(AnabranchError):  # this shows a failure's cause as the run's reason
@@ -250,6 +252,7 @@ def _show(runs: Runs, given: Given) -> None:
         if run.task == "training" and (compared := baselines.evaluations_of(run, runs.list())):
             print()
             _print_results(runs, compared, "table")
+    _warn_if_outdated([run])  # last, where a long output does not push it off the screen
     sys.exit(int(given.wait and run.state != "finished"))
 
 

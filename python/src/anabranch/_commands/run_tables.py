@@ -23,8 +23,8 @@ lazy from anabranch._questions.totals.exchange import ALLOWED
 lazy from anabranch._researcher.comparison import Row
 
 LAST_ROUNDS = 10
-NOT_POOLED = ("A mean of site scores differs from the score of the pooled data. 'anabranch run evaluate RUN' "
-              "gives both for a final model.")
+NOT_POOLED = ("A mean of site scores is weighted by the sites' rows, and differs from the score of the "
+              "pooled data. 'anabranch run evaluate {}' gives both for the final model.")
 
 
 def _summary(run: Run) -> Row:
@@ -64,7 +64,7 @@ def print_comparison(rows: list[Row], style: str) -> None:
                 row[name] = with_version(row[name], row.pop(f"{name}{comparison.VERSION}"))
         _print(_renamed(rows, {name: f"mean of site {name}" for name in means}), style)
         if any(name.startswith("heldOut") for name in means):
-            say(NOT_POOLED)
+            say(NOT_POOLED.format("RUN"))
     else:
         _print(rows, style)
 
@@ -131,6 +131,8 @@ def describe(run: Run) -> None:
     for report in run.reports()[-LAST_ROUNDS:]:
         if report.get("note"):
             print(printable(f"round {report['round']}: {report['note']}"))
+    if run.state == "finished" and (last := scores.stored_score(run)) and last.version != run.version:
+        print(f"\nVersion {run.version}, the final one, has no score. {NOT_POOLED.format(run.id)}")
     if run.flink and run.flink["exception"]:
         print(f"\nFlink's newest exception, at {run.flink['exception_at']}:")
         print(*map(printable, run.flink["exception"].expandtabs(4).splitlines()), sep="\n")
