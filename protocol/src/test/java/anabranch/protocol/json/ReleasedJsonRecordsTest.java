@@ -8,6 +8,9 @@ import anabranch.protocol.avro.UnreadableRecordException;
 import anabranch.protocol.message.Enrolment;
 import anabranch.protocol.message.RejectedRecord;
 import anabranch.protocol.message.RoundReport;
+import anabranch.protocol.message.RunCommand;
+import anabranch.protocol.message.RunStatus;
+import anabranch.protocol.message.SiteNotice;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -63,6 +66,34 @@ class ReleasedJsonRecordsTest {
     assertThat(report.aggregation().optimizer()).isEqualTo("sgd(learning-rate=1)");
     assertThat(JsonRecords.decodeRoundProgress(progress).deliveries())
         .isEqualTo(report.deliveries());
+  }
+
+  @Test
+  void announcementHeadersKeepTheirValues() throws IOException {
+    Path folder = Path.of("src/test/resources/releases/c8978de5");
+    byte[] status = Files.readAllBytes(folder.resolve("anabranch-status.json"));
+    byte[] notices = Files.readAllBytes(folder.resolve("anabranch-notices.json"));
+    RunStatus paused =
+        new RunStatus(
+            RunStatus.Reason.OPERATOR,
+            3,
+            0,
+            true,
+            false,
+            2,
+            RunCommand.Action.ROLLBACK,
+            "version 9 is not kept");
+    var conflict = new SiteNotice.Conflict(List.of(0, 2), "age");
+    List<SiteNotice> told =
+        List.of(
+            new SiteNotice(4, "north", SiteNotice.Kind.SKIPPED, "no data"),
+            new SiteNotice(
+                4, "south", SiteNotice.Kind.REJECTED, "other columns", "NOT_FINITE", conflict));
+
+    assertThat(JsonRecords.decodeRunStatus(status)).isEqualTo(paused);
+    assertThat(JsonRecords.decodeNotices(notices)).isEqualTo(told);
+    assertThat(JsonRecords.encode(paused)).isEqualTo(status);
+    assertThat(JsonRecords.encodeNotices(told)).isEqualTo(notices);
   }
 
   @Test
