@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import re
+import shutil
 import socket
 import subprocess
 import sys
@@ -188,7 +189,7 @@ class Consortium(contextlib.AbstractContextManager):
         """A running server writes only into its own folder. Any other place would cost a further JVM."""
         written = self.home("operator") / "new.invite"
         self.command("operator", "invite", name, "--output", written, *more)
-        written.replace(self.home(name) / "own.invite")
+        shutil.move(written, self.home(name) / "own.invite")  # a test may give each party its own disk
 
     def start_site(self, name, config=""):
         np.save(self.home(name) / "table.npy", table_of(name))
