@@ -108,6 +108,10 @@ class Machine:
         while subprocess.run(["umount", self.disk], capture_output=True).returncode:
             assert time.monotonic() < deadline, f"a process still uses {self.disk}"
             time.sleep(0.1)  # a standing site's run ends a moment after the site
+        # A sandbox that is starting has a copy of every mount, which keeps the dead file system in use.
+        while subprocess.check_output(["losetup", "--associated", self.image]):
+            assert time.monotonic() < deadline, f"another mount namespace still has {self.disk}"
+            time.sleep(0.1)
         self._mount()
 
     def close(self):
