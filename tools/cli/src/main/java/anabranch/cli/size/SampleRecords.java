@@ -36,6 +36,7 @@ import anabranch.protocol.message.ModelDelta;
 import anabranch.protocol.message.ModelSegment;
 import anabranch.protocol.message.Outcome;
 import anabranch.protocol.message.Plan;
+import anabranch.protocol.message.PlanExtras;
 import anabranch.protocol.message.Receipt;
 import anabranch.protocol.message.RoundOutcome;
 import anabranch.protocol.message.RoundReceipts;
@@ -45,12 +46,15 @@ import anabranch.protocol.message.RoundReport.PlanSummary;
 import anabranch.protocol.message.RoundReport.Timing;
 import anabranch.protocol.message.RoundReport.Traffic;
 import anabranch.protocol.message.RoundSettings;
+import anabranch.protocol.message.RunStatus;
 import anabranch.protocol.message.StageMovement;
+import anabranch.protocol.message.TrainingSettings;
 import anabranch.protocol.model.Digest;
 import anabranch.protocol.model.ModelManifest;
 import anabranch.protocol.model.Role;
 import anabranch.protocol.model.Segment;
 import anabranch.protocol.privacy.MaskedParameters;
+import anabranch.udf.aggregation.FixedPointGrid;
 import anabranch.udf.round.CohortLimits;
 import anabranch.udf.round.RoundReporter;
 import anabranch.udf.round.ledger.DeliveryCount;
@@ -248,7 +252,11 @@ final class SampleRecords {
                         List.of(),
                         !workload.isCohortNamed())
                     .announced()));
-    return StoredRecord.bytes("announcement/0".length(), announcement.length);
+    byte[] status = JsonRecords.encode(new RunStatus(null, 0, 0, false, false, 0, null, null));
+    return StoredRecord.bytes(
+        "announcement/0".length(),
+        announcement.length,
+        StoredRecord.header(RunStatus.HEADER, status.length));
   }
 
   /** A client's receipt where it does not come with the announcement, else 0. */
@@ -261,6 +269,17 @@ final class SampleRecords {
     return workload.downlink().isPresent() ? new BlockSnapshot(LATE, NOW) : null;
   }
 
+  /** With the terms that the job adds to most plans. */
+  private TrainingSettings training() {
+    TrainingSettings training =
+        PlanExtras.withAdaptiveGrid(
+            config.training(), FixedPointGrid.productBits(workload.drawn()));
+    return workload
+        .downlink()
+        .map(downlink -> PlanExtras.withDownlink(training, downlink.encoding().preset()))
+        .orElse(training);
+  }
+
   private Plan plan() {
     List<Integer> trained = workload.trained();
     return new Plan(
@@ -271,7 +290,7 @@ final class SampleRecords {
         new Assignment(trained, workload.held(), 1, 0, 0, config.cohort().requiredMemoryBytes(1)),
         IDENTITY,
         config.round().deadline().toMillis(),
-        config.training(),
+        training(),
         config.encoding(),
         trained.stream().map(b -> new BlockGrid(b, 16, -20)).toList(),
         config.round().maxSamples(),
