@@ -16,7 +16,7 @@ import java.util.regex.Pattern;
 final class ChildProcess implements AutoCloseable {
 
   private static final int END_SECONDS = 30;
-  private static final Pattern METASPACE = Pattern.compile("Metaspace +used (\\d+)K");
+  private static final Pattern METASPACE = Pattern.compile("Both: +(\\d+)\\S* KB used");
   private static final long KILO = 1024;
 
   private final String name;
@@ -122,10 +122,10 @@ final class ChildProcess implements AutoCloseable {
   Footprint footprint() throws Exception {
     String jcmd = Path.of(Repository.java()).resolveSibling("jcmd").toString();
     Tool.ask(jcmd, pid(), "GC.run");
-    String heap = Tool.ask(jcmd, pid(), "GC.heap_info");
-    Matcher metaspace = METASPACE.matcher(heap);
+    String usage = Tool.ask(jcmd, pid(), "VM.metaspace", "basic", "scale=K");
+    Matcher metaspace = METASPACE.matcher(usage);
     if (!metaspace.find()) {
-      throw new AssertionError("GC.heap_info of %s has no metaspace: %s".formatted(name, heap));
+      throw new AssertionError("VM.metaspace of %s has no total: %s".formatted(name, usage));
     }
     String[] residentAndThreads =
         Tool.ask("ps", "-o", "rss=,nlwp=", "-p", pid()).strip().split(" +");
