@@ -107,6 +107,7 @@ class Consortium(contextlib.AbstractContextManager):
     """
 
     by_default = False
+    has_markers = True  # see with_markers
 
     def __init__(self, folder, by_default=None):
         self.folder, self.processes = folder, {}
@@ -140,7 +141,8 @@ class Consortium(contextlib.AbstractContextManager):
         command = arguments[0] if arguments else None
         if command == "site" and (file := self.home(name) / "site.yaml").exists():
             text = file.read_text("utf-8")
-            wanted = with_markers(text if self.by_default else consenting(text), self.folder)
+            wanted = text if self.by_default else consenting(text)
+            wanted = with_markers(wanted, self.folder) if self.has_markers else wanted
             if wanted != text:  # a power loss could undo a write
                 file.write_text(wanted, "utf-8")
         if command in ("serve", "run-manager") and not self.by_default:

@@ -131,6 +131,7 @@ def test_power_losses_of_serve_and_of_the_sites_change_no_sum(tmp_path):
             disks[name] = Machine(tmp_path, name, None)
             stack.callback(subprocess.run, ["umount", "--lazy", disks[name].disk])
         study = stack.enter_context(Consortium(tmp_path))
+        study.has_markers = False  # each sandbox would keep the disks of the others mounted
         study.serve()
         enroll(study, TABLES)
         for disk in disks.values():
