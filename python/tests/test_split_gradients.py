@@ -127,7 +127,7 @@ class SplitTest(Case):
             rows = [{"x": inputs, "labels": labels} for inputs, labels in zip(x, y, strict=True)]
             transformers.Trainer(model, arguments, train_dataset=rows).train()
 
-        for loss, batches in (mean, "micro-batches of 5"), (contrastive, "whole batches"):
+        for loss, batches in (mean, "micro-batches of"), (contrastive, "whole batches"):
             model = Net()
             model.body, model.loss = network(), loss
             plan, *outcome = self.join(model, fit, 115)

@@ -159,17 +159,18 @@ def test_a_count_that_has_passed_only_by_chance_gets_no_test(limit, treated, oth
 @pytest.mark.full
 @pytest.mark.parametrize(("limit", "rows"), [(None, 300), (5, 800)])
 def test_table_one_rejects_a_twentieth_of_true_null_hypotheses(limit, rows):
-    pvalues = []
+    """The rule withholds tables with few cases, which reject more often. So the others reject less often."""
+    shown, withheld = [], []
     for seed in range(size(3, full=40)):
         sites = arms(np.random.default_rng(seed), [rows] * 4)
         pooled, names = pd.concat(sites.values()), list(sites["site 0"])[2:]
         for name, own in table_one(sites, names, names, Limits(limit)).value.items():
-            if own["pvalue"] is not None:
-                cells = np.bincount(2 * pooled.arm + pooled[name]).reshape(2, 2)
-                assert own["pvalue"] == pytest.approx(stats.chi2_contingency(cells, False).pvalue)
-                pvalues.append(own["pvalue"])
-    rejected = sum(each < 0.05 for each in pvalues)
-    assert len(pvalues) > 30 and stats.binomtest(rejected, len(pvalues), 0.05).pvalue > 0.01
+            cells = np.bincount(2 * pooled.arm + pooled[name], minlength=4).reshape(2, 2)
+            expected = stats.chi2_contingency(cells, False).pvalue
+            assert own["pvalue"] in (None, pytest.approx(expected))
+            (withheld if own["pvalue"] is None else shown).append(bool(expected < 0.05))
+    assert len(shown) > 30 and stats.binomtest(sum(shown), len(shown), 0.05, "greater").pvalue > 0.01
+    assert stats.binomtest(sum(shown + withheld), len(shown + withheld), 0.05).pvalue > 0.01
 
 
 def test_four_treated_patients_at_each_site_are_counted_unless_a_site_vetoes_them():
