@@ -189,10 +189,14 @@ class Design:
         elif way == "cluster":
             self.columns["family"], self.analysis["cluster"] = few, "family"
 
-    def has_value_of_two_sites(self):
-        """By chance, a tiny site or a rare indicator can leave a value to fewer than three sites."""
-        return any(len(np.unique(self.site[values == value])) < 3 for values in self.columns.values()
-                   if len(levels := np.unique(values)) == 2 for value in levels)
+    def has_group_of_two_sites(self):
+        """By chance, a column can differ from its most common value at fewer than three sites."""
+        for values in self.columns.values():
+            levels, counts = np.unique(values, return_counts=True)
+            for value in levels if len(levels) == 2 else [levels[counts.argmax()]]:
+                if len(np.unique(self.site[values != value])) < 3:
+                    return True
+        return False
 
     def check(self, limits):
         sites = [{name: values[self.site == site] for name, values in self.columns.items()}
@@ -231,4 +235,4 @@ def test_a_planted_group_is_refused_before_values_are_summed(kind):
 def test_designs_without_a_small_group_are_not_refused(limits):
     for seed in range(size(8, full=1000)):
         design = Design(np.random.default_rng([96, seed]), list(WAYS)[seed % 4], 5, limits.own == 1)
-        assert design.has_value_of_two_sites() or design.check(limits)
+        assert design.has_group_of_two_sites() or design.check(limits)
