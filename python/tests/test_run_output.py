@@ -86,7 +86,7 @@ def test_show_says_how_to_score_a_final_model_that_has_no_score(store, scored, i
     value = {"value": 0.5, "version": scored}
     store.change("8/status.json", completedRounds=4,
                  score={"metric": "loss", "lowerIsBetter": True, "best": value, "last": value})
-    note = r"Version 4, the final one, has no score\. .* weighted by .* 'anabranch run evaluate 8'"
+    note = r"No round has scored the final version, 4\. .* weighted by .* 'anabranch run evaluate 8'"
     assert bool(re.search(note, store.command("show", 8))) == is_noted
 
 

@@ -132,7 +132,7 @@ def describe(run: Run) -> None:
         if report.get("note"):
             print(printable(f"round {report['round']}: {report['note']}"))
     if run.state == "finished" and (last := scores.stored_score(run)) and last.version != run.version:
-        print(f"\nVersion {run.version}, the final one, has no score. {NOT_POOLED.format(run.id)}")
+        print(f"\nNo round has scored the final version, {run.version}. {NOT_POOLED.format(run.id)}")
     if run.flink and run.flink["exception"]:
         print(f"\nFlink's newest exception, at {run.flink['exception_at']}:")
         print(*map(printable, run.flink["exception"].expandtabs(4).splitlines()), sep="\n")
