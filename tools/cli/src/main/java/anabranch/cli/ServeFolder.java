@@ -19,6 +19,7 @@ import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -60,9 +61,11 @@ record ServeFolder(Path path) {
   /**
    * Call this before the broker opens the folder, because the broker writes to it.
    *
-   * @throws IOException if a newer release wrote the folder or its version cannot be read
+   * @throws IOException if a newer release wrote the folder, its version cannot be read, or it
+   *     contains another such folder
    */
   void requireReadable() throws IOException {
+    requireNoCopyInside();
     if (Files.notExists(marker())) {
       return;
     }
@@ -83,6 +86,24 @@ record ServeFolder(Path path) {
           ("%s was written by a newer release (format %d, this release reads up to %d). It has not"
                   + " been changed. Use that release, or choose another folder with --state")
               .formatted(path, format.intValue(), FORMAT));
+    }
+  }
+
+  /** {@code cp -a A B} writes to {@code B/A} if B exists, and B's older state would be served. */
+  private void requireNoCopyInside() throws IOException {
+    if (Files.notExists(path)) {
+      return;
+    }
+    Optional<Path> copy;
+    try (Stream<Path> entries = Files.list(path)) {
+      copy = entries.filter(each -> Files.exists(new ServeFolder(each).marker())).findFirst();
+    }
+    if (copy.isPresent()) {
+      throw new IOException(
+          ("%s contains another state folder, %s, as after copying to a folder that already"
+                  + " exists. Nothing has been changed. Move the inner one out, and put the one"
+                  + " that you mean in place of %1$s")
+              .formatted(path, copy.get().getFileName()));
     }
   }
 

@@ -102,21 +102,25 @@ class BackupITCase {
     serve.stop();
   }
 
-  /** The arguments of the page's command that starts with these words. */
+  /** The page's first command that starts with these words. */
+  private static String line(String start) throws IOException {
+    return Files.readAllLines(PAGE).stream()
+        .map(String::strip)
+        .filter(each -> each.startsWith(start))
+        .findFirst()
+        .orElseThrow();
+  }
+
+  /** That command's arguments. */
   private static List<String> step(String start) throws IOException {
-    String line =
-        Files.readAllLines(PAGE).stream()
-            .map(String::strip)
-            .filter(each -> each.startsWith(start))
-            .findFirst()
-            .orElseThrow();
-    List<String> words = List.of(line.split(" "));
+    List<String> words = List.of(line(start).split(" "));
     return words.subList(1, words.size());
   }
 
   private void copy(String start) throws Exception {
-    ProcessBuilder command = new ProcessBuilder("cp").directory(folder.toFile()).inheritIO();
-    step(start).forEach(word -> command.command().add(word.replace("runs/default", "state")));
+    String line = line(start).replace("runs/default", "state").replace("/default", "/state");
+    ProcessBuilder command =
+        new ProcessBuilder("sh", "-c", line).directory(folder.toFile()).inheritIO();
     assertThat(command.start().waitFor()).isZero();
   }
 
@@ -140,7 +144,7 @@ class BackupITCase {
     Site stopped = new Site(bert, "bert", 1);
     stopped.awaitRound(2);
     serve.stop();
-    copy("cp -a runs/default");
+    copy("mkdir backup");
 
     serve.start();
     stopped.lastRound = 3;

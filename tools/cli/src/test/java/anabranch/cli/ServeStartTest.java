@@ -88,6 +88,13 @@ class ServeStartTest {
   }
 
   @Test
+  void backupThatWasCopiedIntoAnotherIsRefused() throws IOException {
+    new ServeFolder(folder.resolve("default")).createIfNew();
+
+    assertThatThrownBy(this::start).hasMessageContaining("contains another state folder, default");
+  }
+
+  @Test
   void folderWithoutMarkerOrChecksumsOpens() throws IOException {
     Files.createDirectories(checkpoint.resolveSibling("chk-7.bak"));
     Files.copy(SAVEPOINT, checkpoint.resolveSibling("chk-7.bak/_metadata"));
