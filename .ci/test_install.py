@@ -171,7 +171,7 @@ class InstallationTest(unittest.TestCase):
         serve = self.operator.start(
             "exec " + SERVE.strip().replace("fl.example.org", f"{HOST}:{self.advertised}")
             + f" --bind 127.0.0.1:{self.bound} --set kafka.bootstrap-servers=localhost:{self.local} --port 0")
-        serve.await_output("waiting +for a model: 'anabranch model init'")
+        serve.await_output("for a model from 'anabranch model init'")
         self.train()
         for check in self.check_runs, self.check_other_clients_of_the_proxy, self.check_refusals:
             with self.subTest(check.__name__):

@@ -210,6 +210,12 @@ def test_every_stored_run_gets_a_report_and_an_audit_entry(tmp_path, run):
     assert (entry["action"], entry["run"], entry["detail"]) == ("exported", run, "folder")
 
 
+def test_the_audit_record_calls_an_exported_table_a_result(tmp_path):
+    runs = anabranch.Runs(shutil.copytree(FIXTURES / "sums-1", tmp_path / "state"))
+    runs.export(1, tmp_path / "table.csv")
+    assert [row["detail"] for row in runs.audit_log() if row["action"] == "exported"] == ["result"]
+
+
 def test_the_audit_record_continues_after_a_line_that_a_crash_has_cut(tmp_path):
     runs = anabranch.Runs(state := shutil.copytree(FIXTURES / "runs-1", tmp_path / "state"))
     (state / "run-store/audit.jsonl").write_bytes('{"format":1,"who":"ü'.encode()[:-1])

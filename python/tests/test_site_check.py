@@ -51,6 +51,8 @@ def test_it_applies_the_stated_format(check):
 @pytest.mark.parametrize(("config", "rows", "messages"), [
     (STATISTICS, "AGE,Sex\n1,F\n", ["'crp' is missing"]),
     (STATISTICS, "id,x\n1,2\n", ["'age' is missing", "'sex' is missing", "'crp' is missing"]),
+    (TRAIN + "analyses: {train: {glm: [age, sex, crp]}}", "id,x\n1,2\n",
+     ["'age' is missing (also missing: 'sex', 'crp'; the table has id, x; a site maps"]),
     (STATISTICS, ROWS.replace("12", "n.d."), ["line 4, data row 3 has 'n.d.'"]),
     (STATISTICS, ROWS.replace("12", "inf"), ["'crp' has a value that is infinite"]),
     (TRAIN, ROWS.replace("12", "<5"), ["'crp' is not numeric"]),

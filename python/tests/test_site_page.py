@@ -154,7 +154,7 @@ def test_the_report_keeps_replaced_decisions_and_lists_what_has_left(page, tmp_p
     site.hospital.command("report", "--output", str(file := tmp_path / "record.html"))
     text = Parsed(file.read_text("utf-8")).text
     assert re.search(f"the account service rejected the code {code}.*Ethics Office approved the code", text)
-    assert text.count(code) == 2 and re.search("Sums 3 .* counts; moments", text)
+    assert text.count(code) == 2 and re.search("without single rows 3 .* counts; moments", text)
     with pytest.raises(AnabranchError, match="already exists"):
         site.hospital.command("report", "--output", str(file))
     (site.folder.path / "sent.jsonl").unlink()

@@ -621,7 +621,8 @@ class Runs:
         if tensorboard:
             tracking.to_tensorboard(found, tensorboard)
         is_file = target and target.suffix[1:].isalpha()
-        places = [target and (f"{version or 'final'} model" if is_file else "folder"), mlflow and "MLflow",
+        file = "result" if found.task == "analysis" else f"{version or 'final'} model"
+        places = [target and (file if is_file else "folder"), mlflow and "MLflow",
                   tensorboard and "TensorBoard"]
         what = ", ".join(str(place) for place in places if place)
         if self._remote:

@@ -141,9 +141,14 @@ class Table(abc.ABC):
         for name in map(normalized, names):
             is_exact = name in self.titles or spellings[caseless(name)] > 1
             key, among = (name, self.titles) if is_exact else (caseless(name), similar)
-            if among.count(key) != 1:
-                raise TableError(f"the column {name!r} {'appears twice' if key in among else 'is missing'}",
-                                 self._listing())
+            if key not in among:
+                others = [repr(each) for each in map(normalized, names)
+                          if each != name and caseless(each) not in similar]
+                raise TableError(f"the column {name!r} is missing",
+                                 f"also missing: {', '.join(others)[:1000]}; " * bool(others)
+                                 + f"{self._listing()}; a site maps its own names with 'rename' in site.yaml")
+            if among.count(key) > 1:
+                raise TableError(f"the column {name!r} appears twice", self._listing())
             places.append(among.index(key))
         return places
 

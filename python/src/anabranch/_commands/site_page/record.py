@@ -22,11 +22,12 @@ from anabranch._site.past_runs import SiteRun, all_runs
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.question_text import is_question, words_of
 from anabranch._site.site_folder import SiteFolder, now
+from anabranch._questions.totals.exchange import IS_LAST
 from anabranch._training.client import sent_log
 from anabranch.errors import AnabranchError
 
 MAX_DETAILS = 40  # of one kind of record in a run
-RECORDS = {"sums": "Sums", "update": "Updates", "update part": "Parts of updates",
+RECORDS = {"sums": "Sums and counts, without single rows", "update": "Updates", "update part": "Parts of updates",
            "check-in": "Check-ins", "join": "Notices of joining", "skip": "Notices of a skipped round"}
 
 
@@ -109,7 +110,7 @@ class _Sent:
         protection = [f"protection.kind={entry['protection']}"] if "protection" in entry else []
         steps = entry.get("about", "").split("; ")
         for detail in filter(None, [*steps, *protection, *(entry.get("metrics") or ())]):
-            self.details[str(detail)] = None
+            self.details["whether the round is the last" if detail == IS_LAST else str(detail)] = None
 
     def __str__(self) -> str:
         details = list(self.details)
@@ -136,7 +137,7 @@ def _run(run: Document, own: SiteRun, folder: SiteFolder) -> Element:
     sent: dict[str, _Sent] = collections.defaultdict(_Sent)
     for entry in _entries(own.folder / "state"):
         sent[entry["record"]].add(entry)
-    names = RECORDS | ({"update": "Updates with these sums"} if "sums" in sent else {})
+    names = RECORDS | ({"update": "The same sums, packed as updates"} if "sums" in sent else {})
     app = f" with the app {run['app']}" if run["code"] else ""
     return tag("article", tag("h3", f"Run {run['run']}: {run['task']}{app}, submitted by {run['submitter']}"),
                sentences([run["state"] + (run["detail"] and f": {run['detail']}"),

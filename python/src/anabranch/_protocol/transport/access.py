@@ -75,5 +75,6 @@ def refusal_message(error: KafkaError, brokers: str, settings: Mapping[str, obje
     if TOKEN_ENDPOINT in settings:
         return (f"the server at {brokers} rejected the OAuth token: its issuer, audience or scope may be "
                 f"wrong, or it has expired. Ask the operator for a new invitation ({error.str()})")
-    return (f"the server at {brokers} rejected the user name or password: the invitation was edited, or is "
-            f"for another server. Ask the operator for a new invitation ({error.str()})")
+    return (f"the server at {brokers} rejected the user name or password: the invitation was edited or "
+            "replaced, is for another server, or is newer than the backup that the server was restored from. "
+            f"Ask the operator for a new invitation ({error.str()})")

@@ -39,7 +39,8 @@ public final class AccessRefusal {
       if (cause instanceof SaslAuthenticationException) {
         String what =
             tokenEndpoint == null
-                ? "user name or password: the invitation was edited, or is for another server"
+                ? "user name or password: the invitation was edited or replaced, is for another"
+                    + " server, or is newer than the backup that the server was restored from"
                 : "OAuth token: its issuer, audience or scope may be wrong, or it has expired";
         return Optional.of(
             new SaslAuthenticationException(

@@ -242,8 +242,8 @@ public final class FederationOptions {
       problems.add(problem);
     }
     throw new IllegalStateException(
-        ("no broker answers at %s (%s): check kafka.bootstrap-servers, and that the"
-                + " broker is running")
+        ("no broker answers at %s (%s): start 'anabranch serve' and wait for its link. With"
+                + " your own Kafka, check kafka.bootstrap-servers")
             .formatted(servers, String.join(", ", new LinkedHashSet<>(problems))));
   }
 

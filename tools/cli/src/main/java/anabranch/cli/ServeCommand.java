@@ -211,7 +211,7 @@ final class ServeCommand implements Callable<Integer> {
       List<Announcement> news = plans.poll(Duration.ZERO);
       if (news.isEmpty()) {
         out.println(
-            "waiting  for a model: 'anabranch model init', or anabranch.publish in Python. Submitted runs need neither");
+            "ready    for submitted runs, or for a model from 'anabranch model init' or anabranch.publish");
       }
       while (news.isEmpty()) {
         news = next(plans);
