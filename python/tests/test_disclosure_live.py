@@ -67,3 +67,25 @@ def test_kills_of_the_sites_and_the_server_during_tests_keep_the_result(tmp_path
             for site, file in files.items()})
         assert found._fit == expected._fit and found.summary() == expected.summary()
         assert "ward: surgical or burns" in found.summary() or "ward: medical or burns" in found.summary()
+
+
+def test_standing_sites_keep_the_counts_of_two_runs_apart_after_a_restart(tmp_path):
+    opt_ins = "  train: rows.csv\nanalyses: {train: {kaplan-meier: [days, relapse]}}\n"
+    with Consortium(tmp_path, by_default=True) as study:
+        study.serve()
+        for site, rows in tables(7, {"none": 9, "first": 120, "second": 200, "third": 300}).items():
+            if site in SITES:
+                study.invite(site)
+                rows.to_csv(study.home(site) / "rows.csv", index=False)
+                study.start_site(site, opt_ins)
+        counted = []
+        for until in 700, 450:
+            run = study.runs.submit_analysis({"kind": "kaplan-meier", "time": "days", "event": "relapse",
+                                              "times": {"every": 1, "until": until}})
+            if not counted:
+                study.decide(*SITES)
+            counted.append(study.runs.analysis(study.ended(run)).table["events"].dropna().cumsum())
+            for site in SITES:
+                study.kill(site)
+                study.start_site(site, opt_ins)
+    assert min(map(len, counted)) > 5 and pd.concat(counted).drop_duplicates().sort_values().diff().min() >= 5

@@ -14,6 +14,8 @@ from anabranch import AnabranchError
 from anabranch._questions.analyses import cox
 from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.shared_times import merged_times
+from anabranch._questions.disclosure.close_cuts import up_to
+from anabranch._questions.disclosure.life_tables import Timed
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
 from anabranch._questions.totals import program
 from anabranch._questions.totals.small_cells import is_small
@@ -210,7 +212,8 @@ def test_no_combination_of_the_sums_is_of_fewer_than_five_rows(seed):
 
     def fit(limits, own):
         times, events = (own[:0] if limits.seat.name is None else own).T
-        merged = yield from merged_times(grid := np.arange(1.0, 8), times, events, 5, limits)
+        merged = yield from merged_times(grid := np.arange(1.0, 8), times, events, 5, limits,
+                                         Timed.of(up_to(grid), times, events > 0))
         likelihood = MergedLikelihood(np.ones((len(times), 1)), grid, times, events, merged, None)
         # Besides the risk sums, everybody knows all rows, and the events of each merged time.
         ended = events[:, None] * np.eye(len(merged.ends))[np.searchsorted(grid[merged.ends], times)]
@@ -273,7 +276,8 @@ def test_a_site_without_events_in_a_merged_time_does_not_show_its_few_censored_r
 
     def ends(limits, own):
         own = own[:0] if limits.seat.name is None else own
-        return (yield from merged_times(days, *own.T, 5, limits)).ends
+        timed = Timed.of(up_to(days), own[:, 0], own[:, 1] > 0)
+        return (yield from merged_times(days, *own.T, 5, limits, timed)).ends
 
     assert len(pooled(ends, sites)) > 10
     assert pooled(ends, sites, [*[Limits()] * 3, Limits(5)]).tolist() == [59]

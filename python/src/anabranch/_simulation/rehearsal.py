@@ -14,6 +14,7 @@ from typing import Any, NamedTuple
 
 from anabranch._base.documents import Document
 from anabranch._base.shareable import RefusalError
+from anabranch._questions.disclosure.answered_cuts import FOLDER, AnsweredCuts
 from anabranch._questions.disclosure.answered_rows import FILE, AnsweredRows
 from anabranch._questions.disclosure.limits import FEWEST_SITES, NO_LIMITS, Limits
 from anabranch._questions.totals.exchange import MAX_SITES
@@ -90,7 +91,8 @@ def sites_of(tables: Mapping[str, Any] | Iterable[Any], task: str, question: Doc
         if consent.is_missing:
             waiting[consent.why].append(name)
         return dataclasses.replace(site_rules.limits_of(config, masked),
-                                   shows_own=consent.is_given or consent.is_missing)
+                                   shows_own=consent.is_given or consent.is_missing,
+                                   answered_cuts=AnsweredCuts(config.state / FOLDER, is_rehearsal=True))
 
     waiting = collections.defaultdict[str, list[str]](list)
     sites = {name: RehearsedSite(name, sources[name], config, limits_of(name, config))

@@ -23,6 +23,7 @@ from anabranch._questions.analyses.prediction import FittedModel
 from anabranch._questions.analyses.reports import report
 from anabranch._questions.analyses.results import result_from
 from anabranch._questions.analyses.site import analysis_site
+from anabranch._questions.disclosure.answered_cuts import FOLDER, AnsweredCuts
 from anabranch._questions.disclosure.answered_rows import AnsweredRows
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.evaluations import fitted_models
@@ -49,8 +50,9 @@ def meter_of(limit: int) -> Meter:
 
 
 def limits_of(config: WorkerConfig, floor: PrivacyFloor) -> Limits:
+    cuts = AnsweredCuts(pathlib.Path(config.subsets).with_name(FOLDER)) if config.subsets else None
     return Limits(config.min_cell, floor.protection == "masked", config.min_pooled_cell,
-                  shows_own=config.shows_own, shows_tree_cells=config.shows_tree_cells)
+                  shows_own=config.shows_own, shows_tree_cells=config.shows_tree_cells, answered_cuts=cuts)
 
 
 def memory_of(config: WorkerConfig, table: pathlib.Path, dataset: str) -> AnsweredRows:

@@ -8,7 +8,7 @@ in which it, the commonest cause, and all the rest pass.
 from __future__ import annotations
 
 import functools
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
 import numpy as np
@@ -18,7 +18,8 @@ from anabranch._base.vectors import Array
 from anabranch._questions.analyses import weighted_curves
 from anabranch._questions.analyses.hazards import FollowUp, Hazards
 from anabranch._questions.analyses.weighting import Weighting
-from anabranch._questions.disclosure import halving, life_tables, merging
+from anabranch._questions.disclosure import close_cuts, halving, life_tables, merging
+from anabranch._questions.disclosure.close_cuts import Ordered
 from anabranch._questions.disclosure.life_tables import Placed
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import Program, Request, counts, together
@@ -40,27 +41,54 @@ class Group(NamedTuple):
         return np.asarray((rows.weights > 0) & (rows.causes > 0) & (rows.slots < max(self.ends, default=0)))
 
 
-def program(groups: Sequence[Group], causes: int, limits: Limits, weighting: Weighting | None
+class Causes(NamedTuple):
+    """size: their number. codes, times: of each row, also after the last time. cuts: as in `Timed`"""
+
+    size: int
+    codes: Array
+    times: Array
+    cuts: Array
+
+    def apart(self, group: Group, parts: Sequence[Sequence[int]], ends: Sequence[int], limits: Limits
+              ) -> Program[list[int]]:
+        """Returns the ends at which each part of the causes may be counted, given the earlier answers."""
+        def times_of(part: Sequence[int]) -> Array:
+            return np.asarray(self.times[(group.rows.weights > 0) & np.isin(self.codes - 1, part)])
+
+        cuts = self.cuts[np.array(ends, np.intp) - 1]
+        kept = yield from together(close_cuts.apart(Ordered.of(functools.partial(times_of, part)), cuts, limits)
+                                   for part in parts if part)
+        return [end for end, cut in zip(ends, cuts, strict=True) if all(cut in each for each in kept)]
+
+
+def program(groups: Sequence[Group], causes: Causes, limits: Limits, weighting: Weighting | None
             ) -> Program[Document]:
     """Returns the "parts" into which rare causes are merged, and for each group a list of their "shares"."""
-    own = np.transpose([np.bincount(each.rows.causes[each.is_counted] - 1, minlength=causes)
+    own = np.transpose([np.bincount(each.rows.causes[each.is_counted] - 1, minlength=causes.size)
                         for each in groups])
     if not (parts := (yield from limits.merged(own))):
-        return {"parts": [list(range(causes))], "groups": [None] * len(groups)}
+        return {"parts": [list(range(causes.size))], "groups": [None] * len(groups)}
+    last = yield from together(causes.apart(each, parts, each.ends[-1:], limits) for each in groups)
+    groups = [each if end else each._replace(ends=[]) for each, end in zip(groups, last, strict=True)]
+    own *= [bool(each.ends) for each in groups]
     totals, = yield Request("events by cause", [counts(merging.totals(own, parts))])
     return {"parts": parts, "groups": (yield from together(
-        _of_group(group, [np.isin(group.rows.causes - 1, part) for part in parts], total, limits, weighting)
+        _of_group(group, causes, parts, total, limits, weighting)
         for group, total in zip(groups, totals.reshape(len(parts), -1).T, strict=True)))}
 
 
-def _of_group(group: Group, flags: Sequence[Array], totals: Array, limits: Limits, weighting: Weighting | None
-              ) -> Program[list[Document] | None]:
-    """flags: the rows of each cause"""
+def _of_group(group: Group, listed: Causes, parts: merging.Parts, totals: Array, limits: Limits,
+              weighting: Weighting | None) -> Program[list[Document] | None]:
     if not group.ends:
         return None
-    commonest = int(np.argmax(totals))
-    placed = yield from together(_placed(group, each, flags[commonest], limits, weighting)
-                                 for index, each in enumerate(flags) if index != commonest)
+    commonest, flags = int(np.argmax(totals)), [np.isin(group.rows.causes - 1, part) for part in parts]
+
+    def apart(part: list[int], ends: Sequence[int]) -> Program[list[int]]:
+        return listed.apart(group, [part, sorted({*range(listed.size)} - {*part})], ends, limits)
+
+    placed = yield from together(
+        _placed(group, each, flags[commonest], functools.partial(apart, parts[index]), limits, weighting)
+        for index, each in enumerate(flags) if index != commonest)
     if len(others := list(filter(None, placed))) < len(placed):
         return None
     found = list(zip(*_shares(group.hazards.ended, others), strict=True))
@@ -76,7 +104,8 @@ def _of_group(group: Group, flags: Sequence[Array], totals: Array, limits: Limit
     return causes
 
 
-def _placed(group: Group, is_cause: Array, is_commonest: Array, limits: Limits, weighting: Weighting | None
+def _placed(group: Group, is_cause: Array, is_commonest: Array,
+            apart: Callable[[Sequence[int]], Program[list[int]]], limits: Limits, weighting: Weighting | None
             ) -> Program[Placed | None]:
     """Estimates the events of one cause at each time, in the unit of the weights."""
     rows, is_counted, size = group.rows, group.is_counted, len(group.hazards.hazards)
@@ -95,7 +124,10 @@ def _placed(group: Group, is_cause: Array, is_commonest: Array, limits: Limits, 
     if not (kept := list(range(1, count + 1)) if limits.is_off
             else (yield from halving.intervals(count, fails))):
         return None
-    ends, slots = [group.ends[each - 1] for each in kept], rows.slots[is_counted & is_cause]
+    ends = yield from apart([group.ends[each - 1] for each in kept])
+    if group.ends[-1] not in ends:
+        return None
+    slots = rows.slots[is_counted & is_cause]
     unions = yield from weighted_curves.unions(ends, slots, weights[kinds[0]], size)
     own = np.bincount(slots, minlength=size)
     if limits.is_off:

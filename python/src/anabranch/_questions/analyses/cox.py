@@ -21,7 +21,9 @@ from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.newton import Evaluation, newton, product
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.analyses.shared_likelihood import SharedLikelihood
-from anabranch._questions.analyses.shared_times import merged_times, recorded_times
+from anabranch._questions.analyses.shared_times import merged_times, recorded_times, require_own_end
+from anabranch._questions.disclosure.close_cuts import up_to
+from anabranch._questions.disclosure.life_tables import Timed
 from anabranch._questions.disclosure.hidden_products import HiddenProducts
 from anabranch._questions.disclosure.isolation import column_of
 from anabranch._questions.disclosure.limits import Limits
@@ -106,12 +108,14 @@ def _whole(analysis: Analysis, design: Design, times: Array, events: Array) -> V
 def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> Program[Document]:
     """Fits the model on the recorded times if their sums pass, and otherwise on merged ones."""
     grid, (times, events) = np.array(analysis["times"], float), follow_up(analysis, rows)
+    timed = Timed.of(up_to(grid), times, events > 0)
     times, events = np.minimum(times, grid[-1]), on_grid(times, events, grid)[1]
     design.require_own({analysis["event"]: events}, [_whole(analysis, design, times, events)])
     require_events(analysis, not (yield from limits.is_below(np.array([events.sum()]), 1))[0])
     # No sum has the times themselves, so the check of all sites leaves them out.
     view = View(design.terms, [column_of(analysis["event"], events)], np.arange(len(times)))
     yield from design.count({analysis["event"]: events}, [view])
+    yield from require_own_end(timed, limits)
     choice = grid, times, events, analysis["min_events"], limits
     both: list[Program[Any]] = [recorded_times(*choice), HiddenProducts.agreed(limits.terms.test)]
     found, products = yield from together(both)
@@ -122,7 +126,7 @@ def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> P
                                  products)
         fit, _ = yield from _by_time(design, efron, grid[ends], ties)
         return fit | {"shifts": [0.0] * len(design.names)}
-    merged = yield from merged_times(*choice)
+    merged = yield from merged_times(*choice, timed)
     first = grid[np.argmax(np.cumsum(merged.spread[1]) >= 1)]
     x = yield from _standardized(design, view, (events > 0) | (times >= first), limits)
     likelihood = MergedLikelihood(x, grid, times, events, merged, products)

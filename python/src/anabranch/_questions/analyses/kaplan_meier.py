@@ -18,7 +18,8 @@ from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.hazards import FollowUp, widths_of
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.analyses.table_one import groups_of
-from anabranch._questions.disclosure.life_tables import life_table, resolution
+from anabranch._questions.disclosure.close_cuts import Ordered, apart, up_to
+from anabranch._questions.disclosure.life_tables import Timed, life_table, resolution
 from anabranch._questions.disclosure.limits import Limits, listed
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals, together
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
@@ -65,14 +66,24 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     is_rounded = np.array([(times < grid[np.minimum(slots, len(grid) - 1)]).any()])
     has_test = bool(names[1:]) and analysis["group"] != SITE and not analysis.causes
     *terms, compared = _log_rank(times, (events > 0) & has_test, group, len(names))
-    steps: list[Program[Any]] = [limits.terms.test.any_site(is_rounded), limits.passes(compared),
-                                 *(life_table(each, limits) for each in cells)]
-    (rounded,), may_compare, *tables = yield from together(steps)
+    cuts = np.append(up_to(grid[:-1]), [grid[-1], up_to(grid[-1])])
+    # The tests of two ends would differ by the terms of the events between them.
+    tested = Ordered.of(lambda: times[observed > 0], b"log-rank")
+    steps: list[Program[Any]] = [
+        limits.terms.test.any_site(is_rounded), limits.passes(compared),
+        apart(tested, cuts[-1:][:int(has_test)], limits),
+        *(life_table(each, Timed.of(cuts, times, observed > 0, group == index), limits)
+          for index, each in enumerate(cells))]
+    (rounded,), may_compare, end_of_test, *tables = yield from together(steps)
     spread, counted = np.stack([each.spread for each in tables], axis=1), [each.counts for each in tables]
     fit: Document = dict(zip(("censored", "events"), folded(spread).tolist(), strict=True)) | {
         "groups": names, "nobs": sum(each["rows"] for each in counted), "rounded": bool(rounded),
         "is_exact": limits.is_off, "outlasting": spread[0, :, -1].tolist(), "counts": counted, "notes": [],
         "margins": [each.margins[:-1].tolist() for each in tables]}
+    if moved := [name for name, each in zip(names, tables, strict=True) if each.is_moved]:
+        fit["notes"].append(f"the rows of {listed(moved)} are counted at fewer times, because the difference "
+                            f"from an earlier answer with other times would show {limits.rule}. The earlier "
+                            "step of times loses the fewest")
     if rounded:
         yield from coarse_grid.require_fine(
             grid, fit, functools.partial(_leaving_early, grid, times, observed > 0, group, limits))
@@ -96,9 +107,10 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
                 for index, own in enumerate(fit["weighted"])], rows.weighting)
     if analysis.causes:
         fit["causes"] = yield from competing_risks.program([
-            competing_risks.Group(members(index), hazards_of(fit, index), _event_ends(fit, index),
-                                  counted[index]["rows"])
-            for index in range(len(names))], len(analysis.causes), limits, rows.weighting)
+            competing_risks.Group(members(index), hazards_of(fit, index),
+                                  [] if table.hides_total else _event_ends(fit, index), table.counts["rows"])
+            for index, table in enumerate(tables)], competing_risks.Causes(
+                len(analysis.causes), rows[analysis["event"]], times, cuts), limits, rows.weighting)
         fit["notes"] += _notes_on_causes(analysis, fit, limits)
     # A group's observed less expected events and their variance would roughly show its few events.
     if failing := [name for name, each in zip(names, tables, strict=True)
@@ -106,6 +118,9 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
         fit["notes"].append(f"there is no curve of {listed(failing)}{', and no log-rank test' * has_test}, "
                             f"because the number of events would show {limits.rule}: merge groups, or "
                             "choose later times")
+    elif has_test and not len(end_of_test):
+        fit["notes"].append("there is no log-rank test, because its difference from an earlier one would "
+                            f"show {limits.rule}: use the same last time as that one")
     elif has_test and may_compare.all() and not outweighed:
         if rows.weighting:
             terms = yield from weighted_curves.score_terms(times, events > 0, group, len(names),

@@ -8,11 +8,14 @@ from typing import NamedTuple
 import numpy as np
 
 from anabranch._base.vectors import Array
-from anabranch._questions.disclosure.life_tables import life_table
+from anabranch._questions.disclosure import close_cuts
+from anabranch._questions.disclosure.life_tables import Timed, life_table
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import FitError, Program, Request, counts
 
 LAST_QUANTILES = 6
+_NEAR_END = ("the events up to the last of the times are too close in number to those that an earlier answer "
+             "has counted: use that answer's last time, or baseline: stratified")
 
 
 class MergedTimes(NamedTuple):
@@ -29,6 +32,12 @@ class MergedTimes(NamedTuple):
     levels: Array
     quantiles: Array
     is_exact: bool
+
+
+def require_own_end(timed: Timed, limits: Limits) -> Program[None]:
+    """Every shared baseline shows the number of events up to its last time."""
+    if not len((yield from close_cuts.apart(timed.values[1], timed.cuts[-1:], limits))):
+        raise FitError(_NEAR_END)
 
 
 def recorded_times(grid: Array, times: Array, events: Array, least: int, limits: Limits
@@ -58,12 +67,14 @@ def _is_none(rows: Array, limits: Limits) -> Program[bool]:
     return bool((yield from limits.is_below(np.array([rows.sum()]), 1))[0])
 
 
-def merged_times(grid: Array, times: Array, events: Array, least: int, limits: Limits
+def merged_times(grid: Array, times: Array, events: Array, least: int, limits: Limits, timed: Timed
                  ) -> Program[MergedTimes]:
     """Merges the intervals of the rows' survival curve until each has `least` events."""
     slots = np.searchsorted(grid, times) + len(grid) * (events > 0)
     cells: Array = np.bincount(slots, minlength=2 * len(grid)).reshape(2, -1)
-    table = yield from life_table(cells, limits)
+    table = yield from life_table(cells, timed, limits)
+    if table.hides_total:
+        raise FitError(_NEAR_END)
     if (total := sum(count for _, count in table.counts["events"])) < least:
         raise FitError(f"a shared baseline needs {least} events (min_events), and there are {total}")
     # Merging from the end keeps the last times small, where few rows are at risk.

@@ -105,20 +105,20 @@ class AnsweredRows:
     def _changing(self) -> Iterator[Document]:
         assert self._file
         with contextlib.ExitStack() as lock:
-            with _recording(self._file):
+            with recording(self._file):
                 lock.enter_context(holding(self._file.with_suffix(".lock")))
             yield (stored := self._stored())
-            with _recording(self._file):
+            with recording(self._file):
                 documents.write(self._file, stored)
 
 
 @contextlib.contextmanager
-def _recording(file: pathlib.Path) -> Iterator[None]:
+def recording(file: pathlib.Path) -> Iterator[None]:
     """The cause makes the site try again, as after any disk error."""
     try:
         yield
     except (OSError, AnabranchError) as problem:
-        raise ShareableError(f"the site cannot record its answer in {FILE}, so it does not answer yet",
+        raise ShareableError(f"the site cannot record its answer in {file.name}, so it does not answer yet",
                              f"make room in {file.parent}, or give this user access") from problem
 
 

@@ -4,34 +4,36 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import Any
 
 import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.disclosure import coded_values, merging
+from anabranch._questions.disclosure import close_cuts, coded_values, merging
+from anabranch._questions.disclosure.close_cuts import Ordered
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.pooled_test import Range
 from anabranch._questions.totals.program import Program, Request, counts, together
 
 
-def histogram(below: Callable[[Array], Array], cell: coded_values.Tally, edges: Array, ranks: Iterable[int],
-              limits: Limits) -> Program[Document]:
+def histogram(values: Ordered, cell: coded_values.Tally, edges: Array, ranks: Iterable[int], limits: Limits
+              ) -> Program[Document]:
     """Returns the "edges" that remain, the "counts" between them, and the values "below" and "above".
 
     It follows NumPy's convention, in which the last bin includes its high end. It is empty if nothing passes.
-    below: counts the site's values below each cut
     ranks: of the values that the quantiles show
     """
     cuts = np.append(edges[:-1], np.nextafter(edges[-1], np.inf))
-    running = below(cuts)
+    running = values.below(cuts)
     kept = yield from _passing(np.diff([0, *running, cell.size]), limits)
     if len(kept) > 1:
         kept = kept[~(yield from _is_near(running[kept], ranks, limits))]
     if len(kept) > 1:
         kept = kept[(yield from coded_values.safe_cuts(cell, cuts[kept], limits))]
+    if len(kept) > 1:
+        kept = np.searchsorted(cuts, (yield from close_cuts.apart(values, cuts[kept], limits)))
     if len(kept) < 2:
         return {}
     total, = yield Request("counts by interval", [counts(np.diff([0, *running[kept], cell.size]))])

@@ -16,6 +16,8 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
+from anabranch._questions.disclosure import close_cuts
+from anabranch._questions.disclosure.close_cuts import Ordered
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.totals.program import Program, Request, counts, together
 
@@ -31,11 +33,27 @@ class LifeTable(NamedTuple):
     counts: the "rows", and for "events" and for "censored" the end of each interval with its exact count.
         "shown" has the start and end of each stretch of times in which the curve is close to the exact one.
         "censored_within" has the start and end of the times with censored rows, if those are known
+    is_moved: whether earlier answers have kept it from counting at some times
+    hides_total: whether the last time is one of those
     """
 
     spread: Array
     margins: Array
     counts: Document
+    is_moved: bool = False
+    hides_total: bool = False
+
+
+class Timed(NamedTuple):
+    """cuts: the one after each time of a life table. values: the unrounded times of censored rows and events"""
+
+    cuts: Array
+    values: Sequence[Ordered]
+
+    @staticmethod
+    def of(cuts: Array, times: Array, is_event: Array, is_member: Array | bool = True) -> Timed:
+        return Timed(cuts, [Ordered.of(lambda: times[~is_event & is_member]),
+                            Ordered.of(lambda: times[is_event & is_member])])
 
 
 class _Expected(NamedTuple):
@@ -57,7 +75,7 @@ class Placed(NamedTuple):
     doubt: Array
 
 
-def life_table(cells: Array, limits: Limits) -> Program[LifeTable]:
+def life_table(cells: Array, timed: Timed, limits: Limits) -> Program[LifeTable]:
     """cells: the site's censored rows and events at each time. The group's size must have passed"""
     if limits.is_off:
         total, = yield Request("counts by time", [counts(cells)])
@@ -70,7 +88,8 @@ def life_table(cells: Array, limits: Limits) -> Program[LifeTable]:
     if not ((rows := int(size[0])) and shows_events):
         return _table(rows, np.zeros(cells.shape), [], [], np.zeros(0, bool))
     ranges = yield from together(map(limits.crowded_ranges, cells))
-    counted = yield from _intervals(cells, ranges, bool(shows_censored), limits)
+    intervals = _Intervals(cells, ranges, timed, limits)
+    counted = yield from intervals.ends(bool(shows_censored))
     totals = yield from together(_total(_between(*each)) for each in zip(cells, counted, strict=True))
     # Beside a few censored rows, even an estimate of the last events would give their number away.
     end = cells.shape[1] if shows_censored or len(ranges[0]) else max(counted[1], default=0)
@@ -81,7 +100,8 @@ def life_table(cells: Array, limits: Limits) -> Program[LifeTable]:
                                 for each in zip(cells, ranges, counted, totals, [span, whole], strict=True))
     spread = _while_at_risk(found, rows, limits.pooled)
     margins, is_close = _margins(spread, found[0].doubt, found[1].doubt, limits.pooled)
-    table = _table(rows, spread, counted, totals, is_close[:end], margins)
+    table = _table(rows, spread, counted, totals, is_close[:end], margins)._replace(
+        is_moved=intervals.is_moved, hides_total=intervals.hides_total)
     return table if span == whole else table._replace(counts=table.counts | {"censored_within": span})
 
 
@@ -128,30 +148,52 @@ def _between(values: Array, ends: Sequence[int] | Array) -> Array:
     return np.diff(_before(values)[[0, *ends]])
 
 
-def _intervals(cells: Array, ranges: Sequence[Array], shows_censored: bool, limits: Limits
-               ) -> Program[list[list[int]]]:
-    """Returns the ends of the intervals in which the censored rows and the events are counted."""
-    def passing(status: int, candidates: Sequence[int]) -> Program[list[int]]:
+class _Intervals:
+    """Chooses those in which the censored rows and the events are counted. Its flags are as in `LifeTable`."""
+
+    def __init__(self, cells: Array, ranges: Sequence[Array], timed: Timed, limits: Limits) -> None:
+        self._cells, self._ranges, self._timed, self._limits = cells, ranges, timed, limits
+        self.is_moved = self.hides_total = False
+
+    def ends(self, shows_censored: bool) -> Program[list[list[int]]]:
+        cells, ranges, every = self._cells, self._ranges, range(1, self._cells.shape[1])
+        if not len(ranges[1]):
+            return [(yield from self._passing(0, ranges[0][:, 1].tolist(), every))] * 2
+        steps = yield from self._passing(1, ranges[1][:, 1].tolist(), every)
+        if shows_censored and not self.hides_total:
+            # Where the intervals of both end together, the number at risk is known.
+            return [(yield from self._passing(0, steps, steps[:-1])) if len(ranges[0]) else steps, steps]
+        # The last events stay with the censored rows, which the group's size would otherwise give away. Six
+        # rows would still be five events and one censored row, so more stay until the total leaves room.
+        starts = np.array([0, *steps[:-1]])
+        fewest = self._limits.pooled * (len(ranges[1]) - np.searchsorted(ranges[1][:, 0], starts) + 1) - 2
+        is_tight = yield from self._limits.is_below(cells.sum() - _before(cells[1])[starts], fewest)
+        return [[], steps[:max(len(steps) - 1 - int(is_tight.sum()), 0)]]
+
+    def _passing(self, status: int, candidates: Sequence[int], spare: Sequence[int]) -> Program[list[int]]:
+        """spare: the ends that may replace those which are close to an earlier answer's"""
         # Each tested part has a whole crowded range. Otherwise, its sites could show that it has one row.
-        ends, starts = [0], ranges[status][:, 0]
+        ranges, (cuts, values), size = self._ranges[status], self._timed, self._cells.shape[1]
+        ends, starts = [0], ranges[:, 0]
         for end in candidates:
             first = int(np.searchsorted(starts, ends[-1]))
-            if first < len(starts) and ranges[status][first, 1] <= end <= starts[-1]:
+            if first < len(starts) and ranges[first, 1] <= end <= starts[-1]:
                 ends.append(end)
-        ends = [*ends[1:], cells.shape[1]]
-        return [ends[each - 1] for each in (yield from limits.intervals(_between(cells[status], ends)))]
+        ends = yield from self._merged(status, [*ends[1:], size])
+        # The censored rows' total is no cut of their own, because it follows from that of the events.
+        wanted = cuts[np.array(ends if status else ends[:-1], np.intp) - 1]
+        kept = yield from close_cuts.apart(values[status], wanted, self._limits,
+                                           cuts[np.array(spare, np.intp) - 1])
+        if np.array_equal(kept, wanted):
+            return ends
+        self.is_moved = True
+        self.hides_total |= bool(status) and cuts[-1] not in kept
+        return (yield from self._merged(status, [*(np.searchsorted(cuts, kept[kept < cuts[-1]]) + 1).tolist(),
+                                                 size]))
 
-    if not len(ranges[1]):
-        return [(yield from passing(0, ranges[0][:, 1].tolist()))] * 2
-    steps = yield from passing(1, ranges[1][:, 1].tolist())
-    if shows_censored:  # where the intervals of both end together, the number at risk is known
-        return [(yield from passing(0, steps)) if len(ranges[0]) else steps, steps]
-    # The last events stay with the censored rows, which the group's size would otherwise give away. Six rows
-    # would still be five events and one censored row, so more intervals stay until the total leaves room.
-    starts = np.array([0, *steps[:-1]])
-    fewest = limits.pooled * (len(ranges[1]) - np.searchsorted(ranges[1][:, 0], starts) + 1) - 2
-    is_tight = yield from limits.is_below(cells.sum() - _before(cells[1])[starts], fewest)
-    return [[], steps[:max(len(steps) - 1 - int(is_tight.sum()), 0)]]
+    def _merged(self, status: int, ends: Sequence[int]) -> Program[list[int]]:
+        passing = yield from self._limits.intervals(_between(self._cells[status], ends))
+        return [ends[each - 1] for each in passing]
 
 
 def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: int, limits: Limits,

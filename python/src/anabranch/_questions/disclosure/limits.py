@@ -14,6 +14,7 @@ from anabranch._base.shareable import RefusalError, ShareableError
 from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.disclosure import leverage, merging, relations
+from anabranch._questions.disclosure.answered_cuts import AnsweredCuts
 from anabranch._questions.disclosure.isolation import Column, isolated
 from anabranch._questions.disclosure.merging import Parts
 from anabranch._questions.disclosure.pooled_test import KEY_BYTES, PooledTest, Range, public_key
@@ -38,6 +39,7 @@ class Terms:
     rows, sites: the fewest that a number may rest on
     has_vetoes: whether some site has a limit on its own cells
     is_exposed: whether some site's own sums can be seen
+    remembers_cuts: whether some site has `Limits.answered_cuts`
     """
 
     rows: int
@@ -45,6 +47,7 @@ class Terms:
     has_vetoes: bool
     is_exposed: bool
     test: PooledTest
+    remembers_cuts: bool = False
 
 
 @dataclasses.dataclass(frozen=True)
@@ -56,6 +59,7 @@ class Limits:
     is_by_site: whether "@site" shows the site's own numbers, which masks would otherwise hide
     shows_own: whether the site has consented to numbers that rest on fewer than three sites
     shows_tree_cells: whether it has consented to open histograms (privacy.allow_small_tree_cells)
+    answered_cuts: those that new cuts must keep their distance from. Only a site with a state folder has any
     """
 
     min_cell: int | None = None
@@ -65,22 +69,23 @@ class Limits:
     shows_own: bool = False
     shows_tree_cells: bool = False
     agreed: Terms | None = None
+    answered_cuts: AnsweredCuts | None = dataclasses.field(default=None, compare=False)
 
     def agree(self, seat: Seat) -> Program[Limits]:
         """The first sum of every run. The strictest limit of any site applies to all."""
         # A site takes part without masks, or with too few sites for them, only if it has consented.
         shows_own = self.shows_own or not self.is_masked or len(seat.sites) < FEWEST_SITES
-        stated = [self.pooled, self.own > 1, shows_own, not self.is_masked]
+        stated = [self.pooled, self.own > 1, shows_own, (not self.is_masked) + 2 * bool(self.answered_cuts)]
         key = np.array(seat.slots([public_key(seat)]), object)
         totals, keys = yield Request("the site's limits and its key for the pooled test",
                                      [counts(seat.slots(stated)), Part(key, 8 * KEY_BYTES)])
-        rows, vetoes, consents, exposed = (by_site := totals.reshape(len(seat.sites), -1)).T
+        rows, vetoes, consents, flags = (by_site := totals.reshape(len(seat.sites), -1)).T
         if rows.min() < 1 or seat.position is not None and by_site[seat.position].tolist() != stated:
             raise ShareableError("a site's limits are missing from the run's first sum, or have changed "
                                  "since then: submit the run again")
         return dataclasses.replace(self, agreed=Terms(
-            int(rows.max()), 1 if consents.all() else FEWEST_SITES, bool(vetoes.any()), bool(exposed.any()),
-            PooledTest(seat, keys.tolist())))
+            int(rows.max()), 1 if consents.all() else FEWEST_SITES, bool(vetoes.any()),
+            bool((flags & 1).any()), PooledTest(seat, keys.tolist()), bool((flags & 2).any())))
 
     @functools.cached_property
     def terms(self) -> Terms:

@@ -15,6 +15,7 @@ from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.disclosure import merging, order_statistics
+from anabranch._questions.disclosure.close_cuts import Ordered
 from anabranch._questions.disclosure.coded_values import Tally, shows_moments
 from anabranch._questions.disclosure.histograms import histogram
 from anabranch._questions.disclosure.limits import Limits
@@ -51,8 +52,8 @@ def summaries(cells: Sequence[Values], percentiles: Sequence[int], limits: Limit
         Part(np.array([each.sum for each in sent], object), SUM_BITS),
         Part(np.array([each.squares for each in sent], object), SQUARE_BITS)])
 
-    def summary(values: Values, tally: Tally, count: int, total: int, square: int, shown: bool
-                ) -> Program[Summary]:
+    def summary(values: Values, tally: Tally, own: Moments, count: int, total: int, square: int,
+                shown: bool) -> Program[Summary]:
         if not shown:
             return Summary(count, quantiles=[None] * len(percentiles))
         mean, variance = mean_and_variance(count, total, square)
@@ -60,12 +61,13 @@ def summaries(cells: Sequence[Values], percentiles: Sequence[int], limits: Limit
         steps: list[Program[Any]] = [order_statistics.quantiles(
             below, count, mean or 0, math.sqrt(variance or 0), percentiles, limits, cuts)]
         if edges:
-            steps.append(histogram(below, tally, edges(mean, variance),
+            ordered = Ordered(below, f"{tally.size} {own.sum} {own.squares}".encode)
+            steps.append(histogram(ordered, tally, edges(mean, variance),
                                    order_statistics.ranks_of(count, percentiles, limits), limits))
         return Summary(count, mean, variance, *(yield from together(steps)))
 
-    found = yield from together(map(summary, every, tallies, numbers.tolist(), sums, squares, is_shown,
-                                    strict=True))
+    found = yield from together(map(summary, every, tallies, sent, numbers.tolist(), sums, squares,
+                                    is_shown, strict=True))
     return found if found[1:] else found * 2
 
 
