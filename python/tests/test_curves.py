@@ -9,6 +9,7 @@ from tiers import size
 from anabranch._questions.analyses import kinds
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._researcher.analyses import export_beside
 
 lifelines = pytest.importorskip("lifelines")
 survdiff = pytest.importorskip("statsmodels.duration.survfunc").survdiff
@@ -214,3 +215,12 @@ def test_the_end_of_the_follow_up_is_not_added_up_for_a_single_site():
     run([kinds.start(analysis, kinds.rows_of(sites[name], analysis), Limits(), None, seat)
          for name, seat in seats(sites).items()], requests=asked)
     assert not any("the end of the follow-up" in each.about for each in asked)
+
+
+def test_an_export_has_the_medians_and_the_test_and_its_plot_explains_a_gap(tmp_path):
+    found = Study(200).fitted(Study(200).sites(0))
+    export_beside(found._document, tmp_path)
+    medians = pd.read_csv(tmp_path / "medians.csv", index_col="group")["median"]
+    assert medians.dropna().to_dict() == {arm: each for arm, each in found.medians.items() if each}
+    assert pd.read_csv(tmp_path / "logrank.csv").iloc[0].to_dict() == pytest.approx(found.logrank)
+    assert "A curve has a gap" in (tmp_path / "curves.svg").read_text() and "approximate" in found.summary()

@@ -23,8 +23,8 @@ lazy from anabranch._questions.totals.exchange import ALLOWED
 lazy from anabranch._researcher.comparison import Row
 
 LAST_ROUNDS = 10
-NOT_POOLED = ("A mean of site scores is weighted by the sites' rows, and differs from the score of the "
-              "pooled data. 'anabranch run evaluate {}' gives both for the final model.")
+NOT_POOLED = ("A mean of site scores is weighted by the sites' test rows. For accuracy that is the pooled "
+              "score, but not for an AUC. 'anabranch run evaluate {}' scores the final model.")
 
 
 def _summary(run: Run) -> Row:

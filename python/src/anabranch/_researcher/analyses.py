@@ -24,6 +24,7 @@ lazy from anabranch._questions.analyses.reports import SECTIONS, csv_lines, repo
 lazy from anabranch._questions.analyses.results import (
     AnalysisResult,
     BoostingResult,
+    SurvivalResult,
     result_from,
 )
 lazy from anabranch._questions.stored.analyses import replay
@@ -102,6 +103,9 @@ def export_beside(document: Document, folder: pathlib.Path) -> None:
     (result := result_from(document)).save_plots(folder)
     if isinstance(result, BoostingResult):
         export_file(document, folder / "model.json")
-    for name in SECTIONS.keys() & document.keys():
+    tables = {name: document[name] for name in SECTIONS.keys() & document.keys()}
+    if isinstance(result, SurvivalResult):
+        tables |= {"medians": document["overview"]} | ({"logrank": [result.logrank]} if result.logrank else {})
+    for name, rows in tables.items():
         with open(folder / f"{name}.csv", "w", encoding="utf-8", newline="") as stream:
-            write_csv(csv_lines(document[name]), stream)
+            write_csv(csv_lines(rows), stream)

@@ -135,7 +135,7 @@ def _training(run: Run, rounds: Sequence[Row], site: str | None) -> list[str]:
     curves = {name: points for name, points in curves.items() if points}
     scores = [{"metric": name, "first": points[0][1], "last": points[-1][1], "last round": points[-1][0]}
               for name, points in curves.items()]
-    source = f"the scores of {site}" if site else "weighted means of the sites' scores, and not pooled scores"
+    source = f"the scores of {site}" if site else "the sites' scores, averaged by their rows"
     return ["".join(_curve(name, curves[name]) for name in list(curves)[:MAX_CURVES]),
             _table(lines_of(scores)),
             _note(f"These are {source}. A held-out score describes the version that its round started from. "

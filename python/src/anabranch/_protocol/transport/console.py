@@ -97,7 +97,7 @@ def measured(metrics: Mapping[str, float]) -> list[str]:
     """Those metrics that a person wants to see."""
     return [f"{name} {metrics[key]:.{digits}f}" for name, key, digits in (
         ("AUC", "heldOutAuc", 3), ("accuracy", "heldOutAccuracy", 3), ("score", "heldOutScore", 3),
-        ("loss", "loss", 4)) if key in metrics]
+        ("training loss", "loss", 4)) if key in metrics]
 
 
 def amount(size: int) -> str:

@@ -67,6 +67,7 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
                       "the exact one"])
     if not fit["is_exact"]:
         facts.insert(0, ["counts", "by interval, within which the curve is interpolated"])
+        facts.insert(1, ["medians", "approximate; empty if not reached, or if the curve has no value there"])
     if fit["rounded"]:
         facts.append(["times", f"rounded up to the grid, so up to {np.diff(grid, prepend=0).max():g} later"])
     test, notes = (_across_sites(fit, estimated) if analysis["group"] == SITE and not analysis.causes

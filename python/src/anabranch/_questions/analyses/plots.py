@@ -114,6 +114,9 @@ def _curves(document: Document) -> str:
         figure.numbers("at risk" * bool(at_risk), (
             (row["time"], "\N{ALMOST EQUAL TO}" * (row["fewest"] < row["most"]) + str(row["estimate"]))
             for row in at_risk if row["group"] == group and row["estimate"] is not None))
+    if any(one["group"] == later["group"] and one["survival"] is None and later["survival"] is not None
+           for one, later in itertools.pairwise(table)):
+        figure.numbers("A curve has a gap where its counts are too coarse to place it.", ())
     return figure.svg()
 
 

@@ -66,7 +66,8 @@ class AutoEncodingTest {
 
     assertThat(choose(adapter, null, "seed=1").explanation())
         .isEqualTo(
-            "auto chose encoding.preset=dense-f32, because an update has only 24,576 values");
+            "auto chose encoding.preset=dense-f32, because an update has only 24,576 values, which"
+                + " are sent quickly");
     assertThat(choose(adapter, 2.0, "seed=1").explanation())
         .contains("encoding.preset=bounded-error", "the slowest site has 2.0 Mbit/s");
     assertThat(choose("10x784,10", 0.01, "seed=1").explanation()).contains("dense-f32");

@@ -64,8 +64,9 @@ public record CompressionChoice(Level level, String reason) {
     long values = model.sentValues();
     double seconds = 2.0 * Float.BYTES * values / rate.orElse(ASSUMED_RATE);
     if (values < FEWEST_VALUES || seconds < NEGLIGIBLE_SECONDS) {
+      String size = String.format(Locale.ROOT, "an update has only %,d values", values);
       return new CompressionChoice(
-          Level.FLOAT32, String.format(Locale.ROOT, "an update has only %,d values", values));
+          Level.FLOAT32, values < FEWEST_VALUES ? size : size + ", which are sent quickly");
     }
     if (model.mayReadTable()) {
       return new CompressionChoice(
