@@ -189,7 +189,7 @@ class Consortium(contextlib.AbstractContextManager):
 
     def invite(self, name, *more):
         """A running server writes only into its own folder. Any other place would cost a further JVM."""
-        written = self.home("operator") / "new.invite"
+        written = self.home("operator") / f"new-{name}.invite"
         self.command("operator", "invite", name, "--output", written, *more)
         shutil.move(written, self.home(name) / "own.invite")  # a test may give each party its own disk
 

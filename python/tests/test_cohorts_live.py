@@ -93,9 +93,8 @@ def test_a_restart_changes_no_bit_of_the_effects_by_site(study):
     assert json.loads(own[0].read_text())["fit"] == expected._fit
 
 
-@pytest.mark.parametrize("protection, message", [
-    ("plain", "has sums of all its sites"), ("masked", "has begun a sum of all its sites")])
-def test_no_site_is_left_out_in_the_middle_of_a_round_of_sums(study, protection, message):
+@pytest.mark.parametrize("protection", ["plain", "masked"])
+def test_no_site_is_left_out_in_the_middle_of_a_round_of_sums(study, protection):
     (script := study.home("south") / "holds.py").write_text(HOLDS)
     (marker := study.home("south") / "holding").unlink(missing_ok=True)
     study.kill("south")
@@ -105,7 +104,7 @@ def test_no_site_is_left_out_in_the_middle_of_a_round_of_sums(study, protection,
     study.command("operator", "run", "drain")
 
     try:
-        with pytest.raises(AnabranchError, match=message):
+        with pytest.raises(AnabranchError, match="has sums of all its sites"):
             study.runs.resume(run, without=["south"])
     finally:
         study.kill("south")

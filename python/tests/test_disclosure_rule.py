@@ -300,12 +300,15 @@ def test_every_number_is_exact_and_rests_on_enough_rows_alone_and_as_a_differenc
     kinds = [study.statistics, study.table_one, study.curves, study.regression, study.cox, study.trees,
              study.weighted_table, study.balance, study.imputed, study.validated]
     for index in study.random.permutation(2 * len(kinds)):
+        where, criterion = CRITERIA[study.random.integers(len(CRITERIA))]
         try:
-            kinds[index % len(kinds)](*CRITERIA[study.random.integers(len(CRITERIA))])
+            kinds[index % len(kinds)](where, criterion)
             answered += 1
         except (RefusalError, FitError):
             continue
         except AnabranchError as problem:
-            assert "sites with complete rows" in str(problem)
+            is_constant = study.rows.query(criterion, engine="python")["flag"].nunique() == 1
+            assert "sites with complete rows" in str(problem) or (
+                is_constant and "flag is constant" in str(problem))
     study.check()
     assert answered >= len(kinds) and len(study.shown) > 100

@@ -83,7 +83,7 @@ def test_an_error_of_the_fit_or_of_a_site_ends_the_simulation():
     analysis = {"kind": "cox", "time": "days", "event": "relapse", "terms": ["age", "twice"]}
     with pytest.raises(AnabranchError, match="twice is collinear with age"):
         anabranch.simulate_analysis(sites, analysis, masked=True)
-    with pytest.raises(AnabranchError, match="all sites together have 2 complete rows"):
+    with pytest.raises(AnabranchError, match="2 complete rows are too few for 3 coefficients"):
         anabranch.simulate_analysis([sites["county"].dropna()[:2]], analysis)
     with pytest.raises(AnabranchError, match="county: the column 'twice' is missing"):
         anabranch.simulate_analysis(sites | {"county": tables(1)["county"]}, analysis)
