@@ -105,7 +105,8 @@ def export_beside(document: Document, folder: pathlib.Path) -> None:
         export_file(document, folder / "model.json")
     tables = {name: document[name] for name in SECTIONS.keys() & document.keys()}
     if isinstance(result, SurvivalResult):
-        tables |= {"medians": document["overview"]} | ({"logrank": [result.logrank]} if result.logrank else {})
+        tables["medians"] = document["overview"]
+        tables |= {"logrank": [result.logrank]} if result.logrank else {}
     for name, rows in tables.items():
         with open(folder / f"{name}.csv", "w", encoding="utf-8", newline="") as stream:
             write_csv(csv_lines(rows), stream)

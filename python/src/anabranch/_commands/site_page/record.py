@@ -17,18 +17,19 @@ from anabranch._commands.output import byte_count
 from anabranch._commands.site_page.markup import html_of, resource, section, sentences, table, tag
 from anabranch._commands.site_rules_text import rules_of
 from anabranch._commands.site_status import answers_text, budget_text, status_of
+from anabranch._questions.totals.exchange import IS_LAST
 from anabranch._site import decisions, stewards
 from anabranch._site.past_runs import SiteRun, all_runs
 from anabranch._site.policy.site_config import SiteConfig
 from anabranch._site.question_text import is_question, words_of
 from anabranch._site.site_folder import SiteFolder, now
-from anabranch._questions.totals.exchange import IS_LAST
 from anabranch._training.client import sent_log
 from anabranch.errors import AnabranchError
 
 MAX_DETAILS = 40  # of one kind of record in a run
-RECORDS = {"sums": "Sums and counts, without single rows", "update": "Updates", "update part": "Parts of updates",
-           "check-in": "Check-ins", "join": "Notices of joining", "skip": "Notices of a skipped round"}
+RECORDS = {"sums": "Sums and counts, without single rows", "update": "Updates",
+           "update part": "Parts of updates", "check-in": "Check-ins", "join": "Notices of joining",
+           "skip": "Notices of a skipped round"}
 
 
 def report(config: SiteConfig, folder: SiteFolder) -> str:

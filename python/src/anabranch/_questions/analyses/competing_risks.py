@@ -56,8 +56,9 @@ class Causes(NamedTuple):
             return np.asarray(self.times[(group.rows.weights > 0) & np.isin(self.codes - 1, part)])
 
         cuts = self.cuts[np.array(ends, np.intp) - 1]
-        kept = yield from together(close_cuts.apart(Ordered.of(functools.partial(times_of, part)), cuts, limits)
-                                   for part in parts if part)
+        kept = yield from together(
+            close_cuts.apart(Ordered.of(functools.partial(times_of, part)), cuts, limits)
+            for part in parts if part)
         return [end for end, cut in zip(ends, cuts, strict=True) if all(cut in each for each in kept)]
 
 

@@ -65,7 +65,7 @@ def apart(values: Ordered, cuts: Array, limits: Limits, spare: Array = _NONE) ->
         return cuts
     if memory:
         memory.add(int(name), answer, kept.tolist())
-    return kept
+    return np.asarray(kept)
 
 
 def _is_apart(values: Ordered, cuts: Array, earlier: Array, limits: Limits) -> Program[Array]:

@@ -45,7 +45,7 @@ class LifeTable(NamedTuple):
 
 
 class Timed(NamedTuple):
-    """cuts: the one after each time of a life table. values: the unrounded times of censored rows and events"""
+    """cuts: the one after each time of a life table. values: the exact times of censored rows and events"""
 
     cuts: Array
     values: Sequence[Ordered]
@@ -149,7 +149,7 @@ def _between(values: Array, ends: Sequence[int] | Array) -> Array:
 
 
 class _Intervals:
-    """Chooses those in which the censored rows and the events are counted. Its flags are as in `LifeTable`."""
+    """Chooses the intervals of the censored rows and of the events. Its flags are as in `LifeTable`."""
 
     def __init__(self, cells: Array, ranges: Sequence[Array], timed: Timed, limits: Limits) -> None:
         self._cells, self._ranges, self._timed, self._limits = cells, ranges, timed, limits
