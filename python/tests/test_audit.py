@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import importlib.util
+import pathlib
+import re
 import unittest
 from typing import Any
 
@@ -13,6 +15,13 @@ from test_frozen import arrays, observe
 
 import anabranch
 from anabranch._researcher.audit.audit_methods import OPTIMIZERS, RULES, Choice, parse
+
+
+@pytest.mark.parametrize(("table", "known"), [("rules", RULES), ("optimizers", OPTIMIZERS)])
+def test_the_auditor_knows_every_method_of_the_job_with_its_defaults(table, known):
+    page = (pathlib.Path(__file__).parents[2] / "docs/aggregation.md").read_text("utf-8")
+    listed = re.findall(r"^\| `(.*?)`", page.split(f"<!-- {table}: ")[1], re.M)
+    assert [parse(each, known) for each in listed] == [parse(name, known) for name in known]
 
 
 class ParseTest(unittest.TestCase):

@@ -36,7 +36,9 @@ class ExtendingPageTest {
     }
 
     assertThat(Files.readString(PAGE))
-        .as("run mvn test -pl dev/cluster-test -am -Dtest=ExtendingPageTest -Ddocs.write=true")
+        .as(
+            "run mvn test -pl dev/cluster-test -am -Dtest=ExtendingPageTest -Ddocs.write=true"
+                + " -Dsurefire.failIfNoSpecifiedTests=false")
         .isEqualTo(expected);
   }
 

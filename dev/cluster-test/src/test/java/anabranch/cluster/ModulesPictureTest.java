@@ -51,7 +51,9 @@ class ModulesPictureTest {
       Files.writeString(PICTURE, drawn);
     }
     assertThat(Files.readString(PICTURE))
-        .as("run mvn test -pl dev/cluster-test -am -Dtest=ModulesPictureTest -Ddocs.write=true")
+        .as(
+            "run mvn test -pl dev/cluster-test -am -Dtest=ModulesPictureTest -Ddocs.write=true"
+                + " -Dsurefire.failIfNoSpecifiedTests=false")
         .isEqualTo(drawn);
   }
 

@@ -96,7 +96,9 @@ class UpdateVectorsTest {
       Files.writeString(FILE, expected);
     }
     assertThat(Files.readString(FILE))
-        .as("run mvn test -pl dev/job-test -am -Dtest=UpdateVectorsTest -Ddocs.write=true")
+        .as(
+            "run mvn test -pl dev/job-test -am -Dtest=UpdateVectorsTest -Ddocs.write=true"
+                + " -Dsurefire.failIfNoSpecifiedTests=false")
         .isEqualTo(expected);
   }
 }

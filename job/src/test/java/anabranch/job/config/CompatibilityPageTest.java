@@ -76,7 +76,9 @@ class CompatibilityPageTest {
       Files.writeString(PAGE, expected);
     }
     assertThat(Files.readString(PAGE))
-        .as("run mvn test -pl job -am -Dtest=CompatibilityPageTest -Ddocs.write=true")
+        .as(
+            "run mvn test -pl job -am -Dtest=CompatibilityPageTest -Ddocs.write=true"
+                + " -Dsurefire.failIfNoSpecifiedTests=false")
         .isEqualTo(expected);
   }
 

@@ -37,7 +37,9 @@ class ConfigurationPageTest {
       Files.writeString(PAGE, expected);
     }
     assertThat(Files.readString(PAGE))
-        .as("run mvn test -pl job -am -Dtest=ConfigurationPageTest -Ddocs.write=true")
+        .as(
+            "run mvn test -pl job -am -Dtest=ConfigurationPageTest -Ddocs.write=true"
+                + " -Dsurefire.failIfNoSpecifiedTests=false")
         .isEqualTo(expected);
   }
 

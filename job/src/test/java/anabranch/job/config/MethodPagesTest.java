@@ -74,7 +74,9 @@ class MethodPagesTest {
       Files.writeString(page, expected);
     }
     assertThat(Files.readString(page))
-        .as("run mvn test -pl job -am -Dtest=MethodPagesTest -Ddocs.write=true")
+        .as(
+            "run mvn test -pl job -am -Dtest=MethodPagesTest -Ddocs.write=true"
+                + " -Dsurefire.failIfNoSpecifiedTests=false")
         .isEqualTo(expected);
   }
 

@@ -41,7 +41,9 @@ class PresetsPageTest {
       Files.writeString(PAGE, expected);
     }
     assertThat(Files.readString(PAGE))
-        .as("run mvn test -pl job -am -Dtest=PresetsPageTest -Ddocs.write=true")
+        .as(
+            "run mvn test -pl job -am -Dtest=PresetsPageTest -Ddocs.write=true"
+                + " -Dsurefire.failIfNoSpecifiedTests=false")
         .isEqualTo(expected);
   }
 

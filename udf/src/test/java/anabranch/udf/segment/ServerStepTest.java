@@ -12,7 +12,6 @@ import anabranch.udf.aggregation.rule.CoordinateCountMean;
 import anabranch.udf.aggregation.rule.WeightedMean;
 import anabranch.udf.testkit.OneSegment;
 import java.util.Arrays;
-import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -28,7 +27,8 @@ class ServerStepTest {
 
   @Test
   void hugeStepLeavesEveryOptimizerAbleToContinue() {
-    for (String name : List.of("adam", "yogi", "adagrad", "momentum", "control-variate")) {
+    for (var choice : ServerOptimizers.ALL.all()) {
+      String name = ServerOptimizers.ALL.example(choice);
       ServerOptimizer optimizer = ServerOptimizers.ALL.parse(name);
       float[][] moments = new float[optimizer.arrays()][1];
       float[] model = {1};
