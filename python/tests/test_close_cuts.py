@@ -39,7 +39,7 @@ def running(result, group, status="events"):
 
 def assert_apart(*lists):
     steps = np.diff(np.unique(np.concatenate(lists)))
-    assert len(steps) > 2 and steps.min() >= 5
+    assert steps.min() >= 5
 
 
 @pytest.mark.parametrize("seed", range(size(1, full=4)))

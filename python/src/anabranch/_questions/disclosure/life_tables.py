@@ -212,8 +212,11 @@ def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: 
     interval = np.searchsorted(edges, inner) - 1
     most, step = np.append(totals, rows - reached[-1])[interval], resolution(rows, limits)
     low, high = yield from limits.rough(_before(own)[inner] - _before(own)[edges[interval]], most, step)
-    knots = np.append(edges, inner)
-    values = np.append(reached, np.clip(guess[inner], reached[interval] + low, reached[interval] + high))
+    knots, guessed = np.append(edges, inner), guess[inner] - reached[interval]
+    # After the last count, nothing has scaled the guess, so it would fall short of every peak.
+    is_short = (interval == len(totals)) & (guessed < low)
+    values = np.append(reached, np.where(is_short, reached[interval] + (low + high) / 2, np.clip(
+        guess[inner], reached[interval] + low, reached[interval] + high)))
     slack = np.append(np.zeros(len(edges)), np.maximum(high - low + 1 - least, 0) / 2)
     knots, values, slack = (each[np.argsort(knots)] for each in (knots, values, slack))
     spread = _scaled(expected, knots, values)
