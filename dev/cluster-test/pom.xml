@@ -17,6 +17,8 @@
     <test.folder>${java.io.tmpdir}/anabranch-${user.name}</test.folder>
     <!-- The Flink that -Pdistribution runs. The job is always compiled against flink.version. -->
     <distribution.version>${flink.version}</distribution.version>
+    <!-- Flink's scripts and its S3 plug-ins need the security manager, which Java 25 lacks. -->
+    <flink.java.home>/usr/lib/jvm/java-17-openjdk-${os.arch}</flink.java.home>
   </properties>
 
   <dependencies>
@@ -219,6 +221,7 @@
             <anabranch.root>${maven.multiModuleProjectDirectory}</anabranch.root>
             <anabranch.version>${project.version}</anabranch.version>
             <flink.version>${flink.version}</flink.version>
+            <flink.java.home>${flink.java.home}</flink.java.home>
           </systemPropertyVariables>
         </configuration>
       </plugin>
@@ -273,8 +276,6 @@
       <id>distribution</id>
       <properties>
         <flink.home>${project.build.directory}/flink-${distribution.version}</flink.home>
-        <!-- Flink's scripts ask for the security manager, which Java 25 refuses. -->
-        <flink.java.home>/usr/lib/jvm/java-17-openjdk-${os.arch}</flink.java.home>
       </properties>
       <build>
         <plugins>
@@ -303,7 +304,6 @@
             <configuration>
               <systemPropertyVariables>
                 <flink.home>${flink.home}</flink.home>
-                <flink.java.home>${flink.java.home}</flink.java.home>
                 <flink.version>${distribution.version}</flink.version>
               </systemPropertyVariables>
             </configuration>

@@ -208,6 +208,7 @@ class ApplicationClusterITCase {
         .filter(line -> line.startsWith("    s3.") || line.matches(" {4}\\S+: s3a://\\S+"))
         .map(line -> line.strip().split(": "))
         .forEach(setting -> settings.put(setting[0], setting[1]));
+    settings.put("env.java.home", System.getProperty("flink.java.home"));
     return settings;
   }
 

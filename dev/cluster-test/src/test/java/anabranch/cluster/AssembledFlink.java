@@ -78,10 +78,10 @@ record AssembledFlink(Path home, Path nd4j, Path lib) implements FlinkInstallati
   /** The flags of every process, ending with the class path; flags may follow it. */
   private List<String> jvm(Path conf, String logging) throws Exception {
     List<String> command = new ArrayList<>();
-    command.add(Repository.java());
-    FlinkConfiguration.read(conf)
-        .get("env.java.opts.all")
-        .ifPresent(flags -> command.addAll(words(flags)));
+    FlinkConfiguration settings = FlinkConfiguration.read(conf);
+    command.add(
+        settings.get("env.java.home").map(java -> java + "/bin/java").orElse(Repository.java()));
+    settings.get("env.java.opts.all").ifPresent(flags -> command.addAll(words(flags)));
     command.add("-Dlog4j.configurationFile=" + conf.resolve(logging).toUri());
     command.addAll(List.of("-cp", lib + "/*:" + nd4j + "/*:" + Repository.CONNECTOR_BASE));
     return command;
