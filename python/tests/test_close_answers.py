@@ -276,7 +276,7 @@ def test_a_full_disk_answers_nothing_and_forgets_nothing(study, fails):
         run(steps, requests=requests)
     assert failure.report(raised.value, study.folder, False) == {
         "temporary": True, "setback": "outage", "detail":
-        "the site cannot record its answer in subsets.json, so it does not answer yet: "
+        "the site cannot record its answer in a.json, so it does not answer yet: "
         + os.strerror(errno.ENOSPC)}
     assert (study.folder / "a.json").read_bytes() == before and not list(study.folder.glob("*.unfinished"))
     assert not any("rows that are used" in each.about for each in requests)
