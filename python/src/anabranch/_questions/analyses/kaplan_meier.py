@@ -82,8 +82,8 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
         "margins": [each.margins[:-1].tolist() for each in tables]}
     if moved := [name for name, each in zip(names, tables, strict=True) if each.is_moved]:
         fit["notes"].append(f"the rows of {listed(moved)} are counted at fewer times, because the difference "
-                            f"from an earlier answer with other times would show {limits.rule}. The earlier "
-                            "step of times loses the fewest")
+                            f"from an earlier answer with other times would show {limits.rule}. To keep "
+                            "more counts, use the same times as that answer")
     if rounded:
         yield from coarse_grid.require_fine(
             grid, fit, functools.partial(_leaving_early, grid, times, observed > 0, group, limits))
