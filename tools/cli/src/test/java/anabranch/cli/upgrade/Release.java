@@ -38,8 +38,13 @@ record Release(Path checkout, String classPath, String python) {
       run("git", "-C", ROOT.toString(), "archive", "--output=" + archive, commit);
       run("tar", "-xf", archive, "-C", checkout.toString());
     }
-    // The launcher builds whatever is missing.
-    run(checkout.resolve("anabranch").toString(), "--help");
+    // The launcher builds whatever is missing. That of an old release refuses Java 25.
+    String jdk = "/usr/lib/jvm/java-17-openjdk-" + System.getProperty("os.arch");
+    run(
+        "env",
+        "JAVA_HOME=" + System.getProperty("release.java.home", jdk),
+        checkout.resolve("anabranch").toString(),
+        "--help");
     Path builds = checkout.resolve("target/launcher");
     Path build = builds.resolve(Files.readString(builds.resolve("current")));
     return new Release(checkout, Files.readString(build.resolve("classpath")), python);
