@@ -15,8 +15,8 @@ from anabranch._questions.analyses import cox
 from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.shared_times import merged_times
 from anabranch._questions.disclosure.close_cuts import up_to
-from anabranch._questions.disclosure.life_tables import Timed
 from anabranch._questions.disclosure.limits import NO_LIMITS, Limits
+from anabranch._questions.disclosure.time_intervals import Timed
 from anabranch._questions.totals import program
 from anabranch._questions.totals.small_cells import is_small
 

@@ -25,9 +25,9 @@ from anabranch._questions.analyses.shared_times import merged_times, recorded_ti
 from anabranch._questions.disclosure.close_cuts import up_to
 from anabranch._questions.disclosure.hidden_products import HiddenProducts
 from anabranch._questions.disclosure.isolation import column_of
-from anabranch._questions.disclosure.life_tables import Timed
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.relations import View
+from anabranch._questions.disclosure.time_intervals import Timed
 from anabranch._questions.totals.program import FitError, Program, Request, counts, together
 from anabranch.errors import AnabranchError
 

@@ -19,8 +19,9 @@ from anabranch._questions.analyses.hazards import FollowUp, widths_of
 from anabranch._questions.analyses.rows import Memory, Rows
 from anabranch._questions.analyses.table_one import groups_of
 from anabranch._questions.disclosure.close_cuts import Ordered, apart, up_to
-from anabranch._questions.disclosure.life_tables import Timed, life_table, resolution
+from anabranch._questions.disclosure.life_tables import life_tables, resolution
 from anabranch._questions.disclosure.limits import Limits, listed
+from anabranch._questions.disclosure.time_intervals import Timed
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals, together
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
 from anabranch._tables.preparation import SITE
@@ -69,21 +70,20 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     cuts = np.append(up_to(grid[:-1]), [grid[-1], up_to(grid[-1])])
     # The tests of two ends would differ by the terms of the events between them.
     tested = Ordered.of(lambda: times[observed > 0], b"log-rank")
+    timed = [Timed.of(cuts, times, observed > 0, group == index) for index in range(len(names))]
     steps: list[Program[Any]] = [
         limits.terms.test.any_site(is_rounded), limits.passes(compared),
         apart(tested, cuts[-1:][:int(has_test)], limits),
-        *(life_table(each, Timed.of(cuts, times, observed > 0, group == index), limits)
-          for index, each in enumerate(cells))]
-    (rounded,), may_compare, end_of_test, *tables = yield from together(steps)
+        life_tables(cells, timed, Timed.of(cuts, times, observed > 0), limits)]
+    (rounded,), may_compare, end_of_test, (tables, is_moved) = yield from together(steps)
     spread, counted = np.stack([each.spread for each in tables], axis=1), [each.counts for each in tables]
     fit: Document = dict(zip(("censored", "events"), folded(spread).tolist(), strict=True)) | {
         "groups": names, "nobs": sum(each["rows"] for each in counted), "rounded": bool(rounded),
         "is_exact": limits.is_off, "outlasting": spread[0, :, -1].tolist(), "counts": counted, "notes": [],
         "margins": [each.margins[:-1].tolist() for each in tables]}
-    if moved := [name for name, each in zip(names, tables, strict=True) if each.is_moved]:
-        fit["notes"].append(f"the rows of {listed(moved)} are counted at fewer times, because the difference "
-                            f"from an earlier answer with other times would show {limits.rule}. To keep "
-                            "more counts, use the same times as that answer")
+    if is_moved:
+        fit["notes"].append("the rows are counted at fewer times, because the difference from an earlier "
+                            f"answer with other times or groups would show {limits.rule}")
     if rounded:
         yield from coarse_grid.require_fine(
             grid, fit, functools.partial(_leaving_early, grid, times, observed > 0, group, limits))
@@ -107,8 +107,8 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
                 for index, own in enumerate(fit["weighted"])], rows.weighting)
     if analysis.causes:
         fit["causes"] = yield from competing_risks.program([
-            competing_risks.Group(members(index), hazards_of(fit, index),
-                                  [] if table.hides_total else _event_ends(fit, index), table.counts["rows"])
+            competing_risks.Group(members(index), hazards_of(fit, index), _event_ends(fit, index),
+                                  table.counts["rows"])
             for index, table in enumerate(tables)], competing_risks.Causes(
                 len(analysis.causes), rows[analysis["event"]], times, cuts), limits, rows.weighting)
         fit["notes"] += _notes_on_causes(analysis, fit, limits)

@@ -9,8 +9,9 @@ import numpy as np
 
 from anabranch._base.vectors import Array
 from anabranch._questions.disclosure import close_cuts
-from anabranch._questions.disclosure.life_tables import Timed, life_table
+from anabranch._questions.disclosure.life_tables import life_tables
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.time_intervals import Timed
 from anabranch._questions.totals.program import FitError, Program, Request, counts
 
 LAST_QUANTILES = 6
@@ -72,9 +73,7 @@ def merged_times(grid: Array, times: Array, events: Array, least: int, limits: L
     """Merges the intervals of the rows' survival curve until each has `least` events."""
     slots = np.searchsorted(grid, times) + len(grid) * (events > 0)
     cells: Array = np.bincount(slots, minlength=2 * len(grid)).reshape(2, -1)
-    table = yield from life_table(cells, timed, limits)
-    if table.hides_total:
-        raise FitError(_NEAR_END)
+    (table,), _ = yield from life_tables(cells[None], [timed], timed, limits)
     if (total := sum(count for _, count in table.counts["events"])) < least:
         raise FitError(f"a shared baseline needs {least} events (min_events), and there are {total}")
     # Merging from the end keeps the last times small, where few rows are at risk.

@@ -19,13 +19,16 @@ from anabranch._base.vectors import Array
 from anabranch._questions.analyses.hazards import FollowUp, Hazards
 from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
 from anabranch._questions.analyses.weighting import Weighting
-from anabranch._questions.disclosure.life_tables import LifeTable
+from anabranch._questions.disclosure.life_tables import LifeTable, resolution
+from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.time_intervals import before
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals, together
 
 # The correction for estimated weights adds up the terms of the propensity model over the events until some
 # time. It does so at only this many times, so that no difference rests on the few events of one interval.
 LANDMARKS = 4
 TIMES_AT_ONCE = 32
+PARTS, STEPS_OF_PART = 8, 4  # into which `with_drift` divides the rows, and the fewest resolutions in each
 
 
 class Unions(NamedTuple):
@@ -68,6 +71,11 @@ def curve(table: LifeTable, rows: FollowUp, weighting: Weighting) -> Program[Doc
         last = max([0, *of_events.ends[:-1]])
         of_censored = Unions([size], of_events.rows[-1:],
                              *(np.full(size, each[-1]) for each in of_events[2:]))
+    of_censored, of_events = yield from together(
+        with_drift(weighed, table.spread[status], slots[flags], weights[flags], counts["rows"],
+                   weighting.guard.limits)
+        for status, weighed in enumerate((of_censored, of_events))
+        for flags in [is_member & (events == status)])
     censored, ended = table.spread * [of_censored.means, of_events.means]
     at_risk = np.cumsum((censored + ended)[::-1])[::-1]
     times = [end - 1 for end in of_events.ends if end <= last]
@@ -88,12 +96,37 @@ def unions(ends: list[int], slots: Array, weights: Array, size: int) -> Program[
     return Unions(ends, rows, *((each / np.maximum(rows, 1))[by_time] for each in (totals, squares)))
 
 
+def with_drift(weighed: Unions, rows: Array, slots: Array, weights: Array, size: int, limits: Limits
+               ) -> Program[Unions]:
+    """Finds by rough comparisons how the weights change within wide unions, as when the sickest die first.
+
+    rows: the estimates by time. size: of the group
+    """
+    reached, step = before(rows), resolution(size, limits)
+    edges = np.minimum([0, *weighed.ends], len(rows))
+    part = max(reached[-1] / PARTS, STEPS_OF_PART * step)
+    inner = np.setdiff1d(np.searchsorted(reached, [
+        start + (end - start) * index / parts for start, end in itertools.pairwise(reached[edges].tolist())
+        for parts in [int((end - start) / part)] for index in range(1, parts)]), edges)
+    if not len(inner):
+        return weighed
+    guess, units = before(rows * weighed.means), 4 * limits.pooled
+    unit = step * guess[-1] / reached[-1] / units
+    own = np.round(before(np.bincount(slots, weights, len(rows)))[inner] / unit)
+    low, high = yield from limits.rough(own, np.full(len(inner), int(2 * guess[-1] / unit)), units)
+    found, knots = guess.copy(), np.union1d([*edges, len(rows)], inner)
+    found[inner] = np.clip(guess[inner], low * unit, high * unit)
+    gained, guessed = np.maximum(np.diff(found[knots]), 0), np.diff(guess[knots])
+    factors = np.divide(gained, guessed, out=np.ones(len(gained)), where=guessed > 0).repeat(np.diff(knots))
+    return weighed._replace(means=weighed.means * factors, squares=weighed.squares * factors * factors)
+
+
 def doubt(rows: Array, weighed: Unions) -> Array:
     """The variance of the weight up to each time, given that of the unions. rows: by time"""
     found = np.zeros(len(rows))
     for start, end in itertools.pairwise([0, *weighed.ends]):
-        if len(before := np.cumsum(rows[start:end])) and before[-1] > 1:
-            found[start:end] = before * (before[-1] - before) / (before[-1] - 1)
+        if len(reached := np.cumsum(rows[start:end])) and reached[-1] > 1:
+            found[start:end] = reached * (reached[-1] - reached) / (reached[-1] - 1)
     return np.asarray(found * np.maximum(weighed.squares - weighed.means * weighed.means, 0))
 
 

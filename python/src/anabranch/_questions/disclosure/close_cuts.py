@@ -7,7 +7,8 @@ the deaths until day 598, another that counted them until day 600 would show the
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import functools
+from collections.abc import Callable, Iterable
 from typing import NamedTuple
 
 import numpy as np
@@ -17,7 +18,7 @@ from anabranch._protocol.privacy.exact_sums import Part
 from anabranch._questions.disclosure.answered_rows import id_of
 from anabranch._questions.disclosure.limits import Limits
 from anabranch._questions.disclosure.seat import Seat
-from anabranch._questions.totals.program import SITE_BITS, Program, Request, counts
+from anabranch._questions.totals.program import SITE_BITS, Program, Request, counts, together
 
 _NONE = np.zeros(0)
 
@@ -51,7 +52,9 @@ def apart(values: Ordered, cuts: Array, limits: Limits, spare: Array = _NONE) ->
     """
     if limits.is_off or not (limits.terms.remembers_cuts and len(cuts)):
         return cuts
-    memory, answer = limits.answered_cuts, id_of(limits.terms.test.run, cuts.tolist())
+    # A repeated answer has the same id, so it is compared with the same earlier ones as the first time.
+    answer = id_of(limits.pooled, limits.terms.sites, limits.terms.has_vetoes, cuts.tolist())
+    memory = limits.answered_cuts
     (name,), = yield Request("a keyed hash of the values that are counted",
                              [counts([memory.hash(values.content()) if memory else 0])])
     # The cuts are stored before they are tested, so that one of two concurrent answers sees the other's.
@@ -66,6 +69,12 @@ def apart(values: Ordered, cuts: Array, limits: Limits, spare: Array = _NONE) ->
     if memory:
         memory.add(int(name), answer, kept.tolist())
     return np.asarray(kept)
+
+
+def all_apart(values: Iterable[Ordered], cuts: Array, limits: Limits, spare: Array = _NONE) -> Program[Array]:
+    """The same for an answer that counts several sets of values at the same cuts."""
+    return functools.reduce(np.intersect1d,
+                            (yield from together(apart(each, cuts, limits, spare) for each in values)))
 
 
 def _is_apart(values: Ordered, cuts: Array, earlier: Array, limits: Limits) -> Program[Array]:

@@ -16,9 +16,8 @@ import numpy as np
 
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
-from anabranch._questions.disclosure import close_cuts
-from anabranch._questions.disclosure.close_cuts import Ordered
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.time_intervals import Group, Intervals, Timed, before, between, pooled
 from anabranch._questions.totals.program import Program, Request, counts, together
 
 # A curve has a value where its margin is at most the tolerance, which keeps the error within 0.02. In a small
@@ -33,27 +32,11 @@ class LifeTable(NamedTuple):
     counts: the "rows", and for "events" and for "censored" the end of each interval with its exact count.
         "shown" has the start and end of each stretch of times in which the curve is close to the exact one.
         "censored_within" has the start and end of the times with censored rows, if those are known
-    is_moved: whether earlier answers have kept it from counting at some times
-    hides_total: whether the last time is one of those
     """
 
     spread: Array
     margins: Array
     counts: Document
-    is_moved: bool = False
-    hides_total: bool = False
-
-
-class Timed(NamedTuple):
-    """cuts: the one after each time of a life table. values: the exact times of censored rows and events"""
-
-    cuts: Array
-    values: Sequence[Ordered]
-
-    @staticmethod
-    def of(cuts: Array, times: Array, is_event: Array, is_member: Array | bool = True) -> Timed:
-        return Timed(cuts, [Ordered.of(lambda: times[~is_event & is_member]),
-                            Ordered.of(lambda: times[is_event & is_member])])
 
 
 class _Expected(NamedTuple):
@@ -75,33 +58,42 @@ class Placed(NamedTuple):
     doubt: Array
 
 
-def life_table(cells: Array, timed: Timed, limits: Limits) -> Program[LifeTable]:
-    """cells: the site's censored rows and events at each time. The group's size must have passed"""
+def life_tables(cells: Array, timed: Sequence[Timed], whole: Timed, limits: Limits
+                ) -> Program[tuple[list[LifeTable], bool]]:
+    """Returns each group's table, and whether earlier answers have kept them from counting at some times.
+
+    cells, timed: by group, as in `Group`. whole: the rows of all groups
+    """
     if limits.is_off:
-        total, = yield Request("counts by time", [counts(cells)])
-        total = total.reshape(cells.shape)
-        ends = np.flatnonzero(total.any(axis=0))
-        return _table(int(total.sum()), total.astype(float), [ends + 1] * 2, total[:, ends],
-                      np.arange(cells.shape[1]) <= ends.max(initial=-1))
-    size, (shows_censored, shows_events) = yield from together([_total(cells.sum(keepdims=True)),
-                                                                limits.passes(cells.sum(axis=1))])
-    if not ((rows := int(size[0])) and shows_events):
+        return (yield from together(map(_exact, cells))), False
+    groups = yield from together(Group.of(*each, limits) for each in zip(cells, timed, strict=True))
+    ends = yield from (intervals := Intervals(groups, whole, limits)).ends()
+    return (yield from together(_estimated(each, ends, limits) for each in groups)), intervals.is_moved
+
+
+def _exact(cells: Array) -> Program[LifeTable]:
+    total, = yield Request("counts by time", [counts(cells)])
+    total = total.reshape(cells.shape)
+    ends = np.flatnonzero(total.any(axis=0))
+    return _table(int(total.sum()), total.astype(float), [ends + 1] * 2, total[:, ends],
+                  np.arange(cells.shape[1]) <= ends.max(initial=-1))
+
+
+def _estimated(group: Group, counted: Sequence[Sequence[int]], limits: Limits) -> Program[LifeTable]:
+    cells, rows, (shows_censored, shows_events) = group.cells, group.rows, group.shows
+    if not shows_events:
         return _table(rows, np.zeros(cells.shape), [], [], np.zeros(0, bool))
-    ranges = yield from together(map(limits.crowded_ranges, cells))
-    intervals = _Intervals(cells, ranges, timed, limits)
-    counted = yield from intervals.ends(bool(shows_censored))
-    totals = yield from together(_total(_between(*each)) for each in zip(cells, counted, strict=True))
+    totals = yield from together(pooled(between(*each)) for each in zip(cells, counted, strict=True))
     # Beside a few censored rows, even an estimate of the last events would give their number away.
-    end = cells.shape[1] if shows_censored or len(ranges[0]) else max(counted[1], default=0)
-    ranges[1] = ranges[1][ranges[1][:, 1] <= end]
+    end = cells.shape[1] if shows_censored or len(group.ranges[0]) else max(counted[1], default=0)
+    ranges = [group.ranges[0], group.ranges[1][group.ranges[1][:, 1] <= end]]
     whole = [0, cells.shape[1]]
     span = (yield from _span(cells[0], ranges[0], limits)) if shows_censored else whole
     found = yield from together(placed(*each[:-1], rows, limits, each[-1])
                                 for each in zip(cells, ranges, counted, totals, [span, whole], strict=True))
     spread = _while_at_risk(found, rows, limits.pooled)
     margins, is_close = _margins(spread, found[0].doubt, found[1].doubt, limits.pooled)
-    table = _table(rows, spread, counted, totals, is_close[:end], margins)._replace(
-        is_moved=intervals.is_moved, hides_total=intervals.hides_total)
+    table = _table(rows, spread, counted, totals, is_close[:end], margins)
     return table if span == whole else table._replace(counts=table.counts | {"censored_within": span})
 
 
@@ -135,83 +127,22 @@ def resolution(rows: int, limits: Limits) -> int:
     return max(limits.pooled, math.isqrt(rows) // 6)
 
 
-def _total(own: Array) -> Program[Array]:
-    return (yield Request("counts by interval", [counts(own)]))[0]
-
-
-def _before(values: Array) -> Array:
-    """The sum before each time, and then that of all."""
-    return np.append(0, np.cumsum(values))
-
-
-def _between(values: Array, ends: Sequence[int] | Array) -> Array:
-    return np.diff(_before(values)[[0, *ends]])
-
-
-class _Intervals:
-    """Chooses the intervals of the censored rows and of the events. Its flags are as in `LifeTable`."""
-
-    def __init__(self, cells: Array, ranges: Sequence[Array], timed: Timed, limits: Limits) -> None:
-        self._cells, self._ranges, self._timed, self._limits = cells, ranges, timed, limits
-        self.is_moved = self.hides_total = False
-
-    def ends(self, shows_censored: bool) -> Program[list[list[int]]]:
-        cells, ranges, every = self._cells, self._ranges, range(1, self._cells.shape[1])
-        if not len(ranges[1]):
-            return [(yield from self._passing(0, ranges[0][:, 1].tolist(), every))] * 2
-        steps = yield from self._passing(1, ranges[1][:, 1].tolist(), every)
-        if shows_censored and not self.hides_total:
-            # Where the intervals of both end together, the number at risk is known.
-            return [(yield from self._passing(0, steps, steps[:-1])) if len(ranges[0]) else steps, steps]
-        # The last events stay with the censored rows, which the group's size would otherwise give away. Six
-        # rows would still be five events and one censored row, so more stay until the total leaves room.
-        starts = np.array([0, *steps[:-1]])
-        fewest = self._limits.pooled * (len(ranges[1]) - np.searchsorted(ranges[1][:, 0], starts) + 1) - 2
-        is_tight = yield from self._limits.is_below(cells.sum() - _before(cells[1])[starts], fewest)
-        return [[], steps[:max(len(steps) - 1 - int(is_tight.sum()), 0)]]
-
-    def _passing(self, status: int, candidates: Sequence[int], spare: Sequence[int]) -> Program[list[int]]:
-        """spare: the ends that may replace those which are close to an earlier answer's"""
-        # Each tested part has a whole crowded range. Otherwise, its sites could show that it has one row.
-        ranges, (cuts, values), size = self._ranges[status], self._timed, self._cells.shape[1]
-        ends, starts = [0], ranges[:, 0]
-        for end in candidates:
-            first = int(np.searchsorted(starts, ends[-1]))
-            if first < len(starts) and ranges[first, 1] <= end <= starts[-1]:
-                ends.append(end)
-        ends = yield from self._merged(status, [*ends[1:], size])
-        # The censored rows' total is no cut of their own, because it follows from that of the events.
-        wanted = cuts[np.array(ends if status else ends[:-1], np.intp) - 1]
-        kept = yield from close_cuts.apart(values[status], wanted, self._limits,
-                                           cuts[np.array(spare, np.intp) - 1])
-        if np.array_equal(kept, wanted):
-            return ends
-        self.is_moved = True
-        self.hides_total |= bool(status) and cuts[-1] not in kept
-        return (yield from self._merged(status, [*(np.searchsorted(cuts, kept[kept < cuts[-1]]) + 1).tolist(),
-                                                 size]))
-
-    def _merged(self, status: int, ends: Sequence[int]) -> Program[list[int]]:
-        passing = yield from self._limits.intervals(_between(self._cells[status], ends))
-        return [ends[each - 1] for each in passing]
-
-
 def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: int, limits: Limits,
            span: Sequence[int] = ()) -> Program[Placed]:
     """Divides each interval's count among its times. The times after the last interval have no count.
 
     span: the start and end of the times that can have rows
     """
-    edges, reached, least = np.array([0, *ends]), _before(totals), limits.pooled
+    edges, reached, least = np.array([0, *ends]), before(totals), limits.pooled
     expected = _expected(ranges, len(own), least)
     if span:
         expected.further[:span[0]] = expected.further[span[1]:] = 0
-    guess = _before(_scaled(expected, edges, reached))
+    guess = before(_scaled(expected, edges, reached))
     # An interval has many crowded ranges if one of three sites is small, or has a veto.
     inner = np.setdiff1d(ranges[:-1 if edges[-1] == len(own) else None, 1], edges)
     interval = np.searchsorted(edges, inner) - 1
     most, step = np.append(totals, rows - reached[-1])[interval], resolution(rows, limits)
-    low, high = yield from limits.rough(_before(own)[inner] - _before(own)[edges[interval]], most, step)
+    low, high = yield from limits.rough(before(own)[inner] - before(own)[edges[interval]], most, step)
     knots, guessed = np.append(edges, inner), guess[inner] - reached[interval]
     # After the last count, nothing has scaled the guess, so it would fall short of every peak.
     is_short = (interval == len(totals)) & (guessed < low)
@@ -219,10 +150,10 @@ def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: 
         guess[inner], reached[interval] + low, reached[interval] + high)))
     slack = np.append(np.zeros(len(edges)), np.maximum(high - low + 1 - least, 0) / 2)
     knots, values, slack = (each[np.argsort(knots)] for each in (knots, values, slack))
-    spread = _scaled(expected, knots, values)
+    spread = _scaled(expected, knots, np.maximum.accumulate(values))  # a short guess may pass the next one
     # Nothing tells where the rows between the crowded ranges are.
     loose = np.where(expected.fewest > 0, 0, np.maximum(spread, expected.further))
-    doubt = (np.maximum(0.6 * least, 0.8 * _between(loose, [*knots[1:], len(own)]))
+    doubt = (np.maximum(0.6 * least, 0.8 * between(loose, [*knots[1:], len(own)]))
              + np.maximum(slack, np.append(slack[1:], 0)))
     doubt = doubt[np.searchsorted(knots, np.arange(len(own)), "right") - 1]
     doubt[edges[1:] - 1] = 0
@@ -238,7 +169,7 @@ def _expected(ranges: Array, times: int, least: int) -> _Expected:
     fewest, further, is_peak = np.zeros(times), np.zeros(times), np.zeros(times, bool)
     for start, stop in ranges.tolist():
         fewest[start:stop], is_peak[start] = least / (stop - start), stop - start == 1
-    crowded, gaps, tested = _before(fewest > 0).tolist(), collections.defaultdict(list), [(0, times)]
+    crowded, gaps, tested = before(fewest > 0).tolist(), collections.defaultdict(list), [(0, times)]
     while tested:  # as `crowded_ranges` halves them. Each part of a gap has failed, so it has a few rows
         start, stop = tested.pop()
         if not (within := crowded[stop] - crowded[start]):
@@ -269,7 +200,7 @@ def _scaled(expected: _Expected, knots: Array, reached: Array) -> Array:
 
 
 def _at_risk(spread: Array, rows: float) -> Array:
-    return np.asarray(np.maximum(rows - _before(spread[0] + spread[1])[:-1], 1e-9))
+    return np.asarray(np.maximum(rows - before(spread[0] + spread[1])[:-1], 1e-9))
 
 
 def _while_at_risk(statuses: Sequence[Placed], rows: int, least: int) -> Array:
@@ -278,7 +209,7 @@ def _while_at_risk(statuses: Sequence[Placed], rows: int, least: int) -> Array:
     at_risk = _at_risk(spread, rows)
     for own, (_, knots, _) in zip(spread, statuses, strict=True):
         weighted = _Expected(np.zeros(len(own)), own * at_risk, np.zeros(len(own), bool))
-        own[:knots[-1]] = _scaled(weighted, knots, _before(own)[knots])[:knots[-1]]
+        own[:knots[-1]] = _scaled(weighted, knots, before(own)[knots])[:knots[-1]]
     at_risk = _at_risk(spread, rows)
     last = max(int((at_risk >= least).sum()) - 1, 0)
     spread[:, last + 1:] = 0

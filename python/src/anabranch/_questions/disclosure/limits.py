@@ -173,6 +173,7 @@ class Limits:
         """Divides ordered bins into intervals that pass and are not empty. Returns the end of each.
 
         There is no interval if all bins together fail. Without any limits, each bin is an interval.
+        rows: by bin, and then by anything in which an interval must pass
         """
         if self.is_off:
             return list(range(1, len(rows) + 1))

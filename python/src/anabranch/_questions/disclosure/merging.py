@@ -79,9 +79,10 @@ def with_neighbors(counts: Array, parts: Parts, passes: Test) -> Program[Parts]:
 def smallest_ranges(counts: Array, passes: Test) -> Program[Array]:
     """Halves the bins repeatedly. Returns the start and end of each passing range without a passing half.
 
+    counts: by bin, and then by anything in which a range must pass
     passes: must fail an empty range, or else a failure would show where a single row is
     """
-    running = np.append(0, np.cumsum(counts))
+    running = _running(counts)
     tested, found = np.array([[0, len(counts)]]), np.zeros((0, 2), np.int64)
     while len(tested):
         levels = [tested]
@@ -89,12 +90,16 @@ def smallest_ranges(counts: Array, passes: Test) -> Program[Array]:
             levels.append(halves)
         ranges, passing = np.concatenate(levels), np.zeros(0, bool)
         for start in range(0, len(ranges), RANGES_AT_ONCE):
-            own = np.diff(running[ranges[start:start + RANGES_AT_ONCE]])[:, 0]
-            passing = np.append(passing, (yield from passes(own)))
+            own = np.diff(running[ranges[start:start + RANGES_AT_ONCE]], axis=1)[:, 0]
+            passing = np.append(passing, (yield from passes(own)).reshape(len(own), -1).all(axis=1))
         found = np.concatenate([found, ranges[passing]])
         tested = _halves(levels[-1][passing[-len(levels[-1]):]])
     found = found[np.lexsort([-found[:, 1], found[:, 0]])]
     return np.asarray(found[np.append(found[1:, 0], len(counts))[:len(found)] >= found[:, 1]])
+
+
+def _running(counts: Array) -> Array:
+    return np.cumulative_sum(counts, axis=0, include_initial=True)
 
 
 def _halves(ranges: Array) -> Array:
@@ -105,15 +110,15 @@ def _halves(ranges: Array) -> Array:
 
 def without_vetoed(counts: Array, ends: Sequence[int], is_vetoed: Test) -> Program[list[int]]:
     """Keeps those ends of intervals that leave no site with a vetoed cell. It divides from the top down."""
-    running, edges = np.append(0, np.cumsum(counts))[[0, *ends]], [0, *ends]
-    if (yield from is_vetoed(running[-1:]))[0]:
+    running, edges = _running(counts)[[0, *ends]], [0, *ends]
+    if (yield from is_vetoed(running[-1:])).any():
         return []
     kept, wide = [len(ends)], [(0, len(ends))] * (len(ends) > 1)
     while wide:
         start, end = np.array(wide).T[:, :, None]
         cuts = np.clip(start + (end - start) * np.array([2, 1, 3]) // 4, start + 1, end - 1)
         sides = np.stack([running[cuts] - running[start], running[end] - running[cuts]], axis=2)
-        allowed, earlier, wide = ~(yield from is_vetoed(sides)).any(axis=2), wide, []
+        allowed, earlier, wide = ~(yield from is_vetoed(sides)).reshape(*cuts.shape, -1).any(axis=2), wide, []
         for (low, high), own, is_allowed in zip(earlier, cuts, allowed, strict=True):
             if is_allowed.any():
                 kept.append(cut := int(own[is_allowed][0]))
