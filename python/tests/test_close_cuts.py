@@ -66,6 +66,21 @@ def test_curves_on_other_grids_are_right_and_show_no_few_rows(tmp_path, name, gr
     assert "are counted at fewer times" in found[1].notes[0]
 
 
+@pytest.mark.parametrize("step", [1, 0])
+def test_a_curve_in_months_keeps_its_distance_from_one_in_days(tmp_path, step):
+    study = studies.Study(step=step)
+    limits = remembering(sites := study.sites(6), tmp_path)
+    in_months = {"time": "months", "times": {"every": 0.25, "until": 24},
+                 "derive": {"years": {"scale": "days", "divide": 365.25},
+                            "months": {"scale": "years", "multiply": 12}}}
+
+    first, second = (fitted(sites, studies.CURVES | each, limits) for each in ({}, in_months))
+
+    assert_apart(running(first, "all"), running(second, "all"))
+    rows = pd.concat(sites.values()).eval("days = days / 365.25 * 12")
+    assert studies.compared(second, "all", rows)["error"].max() < 0.02
+
+
 def test_a_repeated_curve_is_the_same_after_other_grids(tmp_path):
     limits = remembering(sites := studies.Study(600).sites(1), tmp_path)
     found = [fitted(sites, studies.BY_ARM | {"times": grid}, limits).table for grid in GRIDS[:2] * 2]
@@ -180,6 +195,13 @@ def test_a_rehearsed_study_keeps_its_own_curves_apart_and_stores_nothing(tmp_pat
                           for index, grid in enumerate(GRIDS)}})
     assert_apart(*(running(result[f"curve{index}"], "all") for index in range(len(GRIDS))))
     assert not list(tmp_path.rglob("*.json"))
+
+
+def test_a_site_that_cannot_store_its_cuts_does_not_count(tmp_path):
+    limits = remembering(sites := studies.Study(600).sites(2), tmp_path)
+    (tmp_path / next(iter(sites))).write_text("a file in place of the folder")
+    with pytest.raises(AnabranchError, match="cannot record its answer"):
+        fitted(sites, studies.CURVES, limits)
 
 
 def test_stored_cuts_open(tmp_path):

@@ -16,7 +16,7 @@ from anabranch._questions.analyses.curve_statistics import LARGE_SHARE
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.design import Design, regressors
 from anabranch._questions.analyses.glm import require_many_clusters
-from anabranch._questions.analyses.kaplan_meier import follow_up, on_grid
+from anabranch._questions.analyses.kaplan_meier import follow_up, in_source_unit, on_grid
 from anabranch._questions.analyses.merged_likelihood import MergedLikelihood
 from anabranch._questions.analyses.newton import Evaluation, newton, product
 from anabranch._questions.analyses.rows import Memory, Rows
@@ -108,7 +108,7 @@ def _whole(analysis: Analysis, design: Design, times: Array, events: Array) -> V
 def _shared(analysis: Analysis, design: Design, rows: Rows, limits: Limits) -> Program[Document]:
     """Fits the model on the recorded times if their sums pass, and otherwise on merged ones."""
     grid, (times, events) = np.array(analysis["times"], float), follow_up(analysis, rows)
-    timed = Timed.of(up_to(grid), times, events > 0)
+    timed = Timed.of(up_to(in_source_unit(analysis, grid)), in_source_unit(analysis, times), events > 0)
     times, events = np.minimum(times, grid[-1]), on_grid(times, events, grid)[1]
     design.require_own({analysis["event"]: events}, [_whole(analysis, design, times, events)])
     require_events(analysis, not (yield from limits.is_below(np.array([events.sum()]), 1))[0])

@@ -24,19 +24,21 @@ from anabranch._questions.disclosure.limits import Limits, listed
 from anabranch._questions.disclosure.time_intervals import Timed
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals, together
 from anabranch._questions.totals.small_cells import DEFAULT_MIN_CELL
+from anabranch._tables.derivations import SCALE
 from anabranch._tables.preparation import SITE
 from anabranch._tables.tables import CHUNK_CELLS
 from anabranch.errors import AnabranchError
 
 MAX_CELLS = 100_000  # times × groups
 CELL_BYTES = 2500  # mostly for the pooled tests
+TIME_BITS = 36  # that `in_source_unit` keeps, which drops the rounding errors of scaling
 
 
 def memory(analysis: Analysis) -> Memory:
     if (cells := len(analysis["times"]) * len(groups_of(analysis))) > MAX_CELLS:
         raise AnabranchError(f"the times multiplied by the groups exceed {MAX_CELLS:,}: choose fewer")
     copies = len(groups_of(analysis)) * (len(analysis.causes) + 8 * ("weights" in analysis.options))
-    return Memory(8 * (2 * len(analysis.columns) + 6 + copies), CELL_BYTES * cells)
+    return Memory(8 * (2 * len(analysis.columns) + 7 + copies), CELL_BYTES * cells)
 
 
 def follow_up(analysis: Analysis, rows: Rows) -> tuple[Array, Array]:
@@ -53,6 +55,18 @@ def on_grid(times: Array, events: Array, grid: Array) -> tuple[Array, Array]:
     return np.minimum(np.searchsorted(grid, times), len(grid) - 1), events * (times <= grid[-1])
 
 
+def in_source_unit(analysis: Analysis, times: Array) -> Array:
+    """Undoes any `scale` of the times, so that the sites compare a curve in months with one in days."""
+    name, derived = analysis["time"], analysis.preparation.derived
+    while name in derived and derived[name].function == SCALE:
+        fields = derived[name].fields
+        if (factor := fields.get("divide", 1) / fields.get("multiply", 1)) < 0:
+            break
+        times, name = times * factor + fields.get("subtract", 0), derived[name].inputs[0].name
+    fractions, exponents = np.frexp(times)
+    return np.asarray(np.ldexp(np.round(fractions * 2**TIME_BITS), exponents - TIME_BITS))
+
+
 def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]:
     """The fit's "censored" and "events" are estimates for each time, and its "counts" are exact."""
     grid, names = np.array(analysis["times"]), groups_of(analysis)
@@ -67,14 +81,15 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
     is_rounded = np.array([(times < grid[np.minimum(slots, len(grid) - 1)]).any()])
     has_test = bool(names[1:]) and analysis["group"] != SITE and not analysis.causes
     *terms, compared = _log_rank(times, (events > 0) & has_test, group, len(names))
-    cuts = np.append(up_to(grid[:-1]), [grid[-1], up_to(grid[-1])])
+    recorded, ends = in_source_unit(analysis, times), in_source_unit(analysis, grid)
+    cuts = np.append(up_to(ends[:-1]), [ends[-1], up_to(ends[-1])])
     # The tests of two ends would differ by the terms of the events between them.
-    tested = Ordered.of(lambda: times[observed > 0], b"log-rank")
-    timed = [Timed.of(cuts, times, observed > 0, group == index) for index in range(len(names))]
+    tested = Ordered.of(lambda: recorded[observed > 0], b"log-rank")
+    timed = [Timed.of(cuts, recorded, observed > 0, group == index) for index in range(len(names))]
     steps: list[Program[Any]] = [
         limits.terms.test.any_site(is_rounded), limits.passes(compared),
         apart(tested, cuts[-1:][:int(has_test)], limits),
-        life_tables(cells, timed, Timed.of(cuts, times, observed > 0), limits)]
+        life_tables(cells, timed, Timed.of(cuts, recorded, observed > 0), limits)]
     (rounded,), may_compare, end_of_test, (tables, is_moved) = yield from together(steps)
     spread, counted = np.stack([each.spread for each in tables], axis=1), [each.counts for each in tables]
     fit: Document = dict(zip(("censored", "events"), folded(spread).tolist(), strict=True)) | {
@@ -110,7 +125,7 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
             competing_risks.Group(members(index), hazards_of(fit, index), _event_ends(fit, index),
                                   table.counts["rows"])
             for index, table in enumerate(tables)], competing_risks.Causes(
-                len(analysis.causes), rows[analysis["event"]], times, cuts), limits, rows.weighting)
+                len(analysis.causes), rows[analysis["event"]], recorded, cuts), limits, rows.weighting)
         fit["notes"] += _notes_on_causes(analysis, fit, limits)
     # A group's observed less expected events and their variance would roughly show its few events.
     if failing := [name for name, each in zip(names, tables, strict=True)
