@@ -181,3 +181,67 @@ def test_weighted_curves_with_few_intervals_follow_weights_that_change_with_time
         shown = result.table[result.table["group"] == str(arm)].dropna(subset="survival")
         assert len(shown) > 100
         assert np.abs(shown["survival"] - exact.predict(shown["time"]).to_numpy()).max() < 0.02
+
+
+@pytest.mark.parametrize("seed", range(size(1, full=3)))
+@pytest.mark.parametrize("is_weighted", [False, True])
+@pytest.mark.parametrize("rare", ["events", "censored"])
+def test_a_group_with_three_rows_of_one_status_leaves_the_others_their_curves(rare, is_weighted, seed):
+    sites = stays(seed)
+    for index, rows in enumerate(sites.values()):
+        is_rare = ((rows["code"] > 0) & (rows["days"] <= 45)) == (rare == "events")
+        is_member = np.where(is_rare, (is_rare.cumsum() == 1) & (index > 0), np.arange(len(rows)) % 8 == 0)
+        rows["treated"], rows["weight"] = 1 * is_member, np.exp(0.4 * rows["lab"])
+    rows = treatment_study.pooled(sites)
+
+    result = fitted(sites, BY_CAUSE | {"times": {"every": 1, "until": 45}}
+                    | ({"weights": "weight"} if is_weighted else {}))
+
+    exact = incidences(rows, 0, rows["weight"].to_numpy() if is_weighted else np.ones(len(rows)))
+    columns = {"survival": exact[0], "incidence of died": exact[2]}
+    if is_weighted and rare == "events":
+        assert "there is no incidence in '0'" in result.notes[0]
+        del columns["incidence of died"]
+    for column, values in columns.items():
+        shown = result.table[result.table["group"] == "0"].dropna(subset=column)
+        assert shown["time"].max() >= 40
+        assert np.abs(shown[column] - values[shown["time"].astype(int)]).max() < 0.02
+
+
+def beside_a_small_group(sizes, seed):
+    """Early events have the cause "died", and late ones "moved"."""
+    random, rows = np.random.default_rng(seed), sum(sizes)
+    life, seen = 250 * random.weibull(1.2, rows), random.uniform(1, 1200, rows)
+    code = (life < seen) * np.where(random.random(rows) < np.exp(-life / 200), 2, 3)
+    table = pd.DataFrame({"treated": np.repeat(range(len(sizes)), sizes), "died": 1 * (code > 0),
+                          "code": code, "days": np.ceil(np.minimum(life, seen)),
+                          "status": np.take(BY_CAUSE["categories"]["status"], code)})
+    sites = dict(list(table.groupby(random.choice(list("abcd"), rows, p=[0.45, 0.3, 0.15, 0.1]))))
+    return table, sites, studies.CURVES | {"group": "treated", "categories": {"treated": [0, 1, 2]}}
+
+
+@pytest.mark.parametrize("seed", range(size(1, full=4)))
+def test_the_incidence_of_an_early_cause_needs_no_counts_of_its_own(seed):
+    rows, sites, asked = beside_a_small_group([2500, 1000, 60], seed)
+
+    result = fitted(sites, asked | {"event": "status", "categories": {
+        "treated": [0, 1, 2], "status": ["censored", "died", "moved"]}})
+
+    shown = result.table[result.table["group"] == "0"].dropna(subset="incidence of died")
+    cells = np.zeros((4, 1201))
+    np.add.at(cells, tuple(rows.query("treated == 0")[["code", "days"]].astype(int).to_numpy().T), 1)
+    hazards = cells[2:, :731] / np.cumsum(cells.sum(axis=0)[::-1])[::-1][:731]
+    exact = np.cumsum(np.append(1, np.cumprod(1 - hazards.sum(axis=0))[:-1]) * hazards[0])
+    assert shown["time"].max() > 500
+    assert np.abs(shown["incidence of died"] - exact[shown["time"].astype(int)]).max() < 0.02
+
+
+@pytest.mark.full
+def test_groups_with_few_counts_rarely_exceed_their_standard_error():
+    excess = []
+    for seed in range(30):
+        rows, sites, asked = beside_a_small_group([300, 150, 25], seed)
+        result = fitted(sites, asked)
+        excess += [studies.compared(result, str(group), rows[rows["treated"] == group])["excess"].max()
+                   for group in (0, 1)]
+    assert np.mean(np.array(excess) > 1) < 0.1 and max(excess) < 2

@@ -30,6 +30,12 @@ def causes_of(analysis: Analysis, fit: Document) -> list[str]:
     return [" or ".join(analysis.causes[each] for each in part) for part in fit["causes"]["parts"]]
 
 
+def last_of(fit: Document, group: int) -> int:
+    """The end of the times at which the group's curve can have a value."""
+    last = max((end for _, end in fit["counts"][group]["shown"]), default=0)
+    return int(min(last, (fit["weighted"][group] or {"last": 0})["last"]) if "weighted" in fit else last)
+
+
 def with_incidences(analysis: Analysis, fit: Document, group: int, curve: Sequence[Document], margins: Array
                     ) -> list[Document]:
     """Adds three columns for each cause. margins: of the group's survival curve"""

@@ -45,8 +45,8 @@ def report(analysis: Analysis, fit: Document, grouped_sites: Sequence[str] = ())
             counts = counts | {"shown": shown}
         curve = _life_table(grid, counts, values, margins, fit["is_exact"])
         if "weighted" in fit and not fit["is_exact"]:  # the weights are known only for unions of intervals
-            ends = {grid[min(each, len(grid) - 1)]
-                    for each in (fit["weighted"][index] or {}).get("times", ())}
+            ends = {grid[min(end, len(grid)) - 1] for end, _ in counts["events"]
+                    if end - 1 in (fit["weighted"][index] or {}).get("times", ())}
             curve = [row | {"interpolated": row["survival"] is not None and row["time"] not in ends}
                      for row in curve]
         if analysis.causes:

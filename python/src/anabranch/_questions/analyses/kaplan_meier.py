@@ -13,7 +13,7 @@ from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._questions.analyses import coarse_grid, competing_risks, weighted_curves
 from anabranch._questions.analyses.curve_statistics import log_rank_terms
-from anabranch._questions.analyses.curve_summaries import hazards_of
+from anabranch._questions.analyses.curve_summaries import hazards_of, last_of
 from anabranch._questions.analyses.definition import Analysis
 from anabranch._questions.analyses.hazards import FollowUp, widths_of
 from anabranch._questions.analyses.rows import Memory, Rows
@@ -122,9 +122,8 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
                 for index, own in enumerate(fit["weighted"])], rows.weighting)
     if analysis.causes:
         fit["causes"] = yield from competing_risks.program([
-            competing_risks.Group(members(index), hazards_of(fit, index), _event_ends(fit, index),
-                                  table.counts["rows"])
-            for index, table in enumerate(tables)], competing_risks.Causes(
+            competing_risks.Group.of(members(index), fit, index)
+            for index in range(len(names))], competing_risks.Causes(
                 len(analysis.causes), rows[analysis["event"]], recorded, cuts), limits, rows.weighting)
         fit["notes"] += _notes_on_causes(analysis, fit, limits)
     # A group's observed less expected events and their variance would roughly show its few events.
@@ -132,10 +131,11 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
                    if each.counts["rows"] and not each.spread.any()]:
         fit["notes"].append(f"there is no curve of {listed(failing)}{', and no log-rank test' * has_test}, "
                             f"because the number of events would show {limits.rule}: merge groups, or "
-                            "choose later times")
+                            "choose later times" + ". Until then, the other groups have no exact counts"
+                            * (len(failing) < len(names)))
     elif has_test and not len(end_of_test):
         fit["notes"].append("there is no log-rank test, because its difference from an earlier one would "
-                            f"show {limits.rule}: use the same last time as that one")
+                            f"show {limits.rule}: use the same last time as that one, in the same unit")
     elif has_test and may_compare.all() and not outweighed:
         if rows.weighting:
             terms = yield from weighted_curves.score_terms(times, events > 0, group, len(names),
@@ -144,18 +144,11 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
         fit["logrank"] = {"excess": excess.tolist(), "variance": variance.tolist()}
     elif has_test and not outweighed:
         fit["logrank"] = None
-    if vague := [name for name, each in zip(names, counted, strict=True)
-                 if each["rows"] and not each["shown"] and name not in failing]:
+    if vague := [name for index, name in enumerate(names)
+                 if counted[index]["rows"] and not last_of(fit, index) and name not in failing + outweighed]:
         fit["notes"].append(f"there is no curve of {listed(vague)}, because counts that do not show "
                             f"{limits.rule} are too coarse for so few rows: merge groups")
     return fit
-
-
-def _event_ends(fit: Document, group: int) -> list[int]:
-    """Those of the intervals in which the group's events are counted, or weighed."""
-    if "weighted" in fit:
-        return [time + 1 for time in (fit["weighted"][group] or {}).get("times", ())]
-    return [end for end, _ in fit["counts"][group]["events"] if fit["counts"][group]["shown"]]
 
 
 def _notes_on_causes(analysis: Analysis, fit: Document, limits: Limits) -> Iterator[str]:
@@ -164,8 +157,9 @@ def _notes_on_causes(analysis: Analysis, fit: Document, limits: Limits) -> Itera
             yield (f"the causes {listed([analysis.causes[each] for each in part])} are merged, because one "
                    f"of them would show {limits.rule}")
     if absent := [name for index, name in enumerate(fit["groups"])
-                  if _event_ends(fit, index) and not fit["causes"]["groups"][index]]:
-        yield f"there is no incidence in {listed(absent)}, because a cause would show a few rows"
+                  if last_of(fit, index) and not fit["causes"]["groups"][index]]:
+        yield (f"there is no incidence in {listed(absent)}, because a cause would show a few rows, alone or "
+               "beside an earlier answer")
 
 
 def folded(cells: Array) -> Array:

@@ -2,13 +2,15 @@
 """Weighted Kaplan-Meier curves with robust errors, and their robust score test.
 
 The unweighted life table tells where a group's rows lie. The sites add their weights in unions of its
-intervals, and each estimated row gets the mean weight of its union.
+intervals, and each estimated row gets the mean weight of its union. Where unions are wide or end early, rough
+comparisons correct that.
 """
 
 from __future__ import annotations
 
 import functools
 import itertools
+import math
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
@@ -28,6 +30,7 @@ from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals, t
 # time. It does so at only this many times, so that no difference rests on the few events of one interval.
 LANDMARKS = 4
 TIMES_AT_ONCE = 32
+MOST_DRIFT = 64  # the factor by which the weights of the rows without a union may exceed their guess
 PARTS, STEPS_OF_PART = 8, 4  # into which `with_drift` divides the rows, and the fewest resolutions in each
 
 
@@ -65,20 +68,26 @@ def curve(table: LifeTable, rows: FollowUp, weighting: Weighting) -> Program[Doc
     found = yield from together(
         unions([all_ends[each - 1] for each in own], slots_counted[flags], weights[flags], size)
         for all_ends, own, flags in zip(ends, kept, is_counted, strict=True))
-    of_events, of_censored = found[-1], found[0]
-    last = size
+    of_events, of_censored, limits = found[-1], found[0], weighting.guard.limits
+    times, exact = of_events.ends, [size, size]  # by status, until when its own weights are added up
     if len(found) == 1:
-        last = max([0, *of_events.ends[:-1]])
+        times, exact = times[:-1], [0, max([0, *times[:-1]])]
         of_censored = Unions([size], of_events.rows[-1:],
                              *(np.full(size, each[-1]) for each in of_events[2:]))
+    step = resolution(counts["rows"], limits)
+    placed = table.spread * (not table.is_cut or np.arange(size) < np.transpose([exact]))
     of_censored, of_events = yield from together(
-        with_drift(weighed, table.spread[status], slots[flags], weights[flags], counts["rows"],
-                   weighting.guard.limits)
+        with_drift(weighed, placed[status], slots[flags], weights[flags], exact[status], step, limits)
         for status, weighed in enumerate((of_censored, of_events))
         for flags in [is_member & (events == status)])
+    if len(later := _parts(placed[1], [exact[1], size], step)):
+        flags = is_member & events & (slots >= exact[1])
+        kept_later = yield from weighting.guard.intervals(
+            weights[flags], np.searchsorted(later, slots[flags], "right"), len(later))
+        times = [*times, *(int(later[each - 1]) for each in kept_later)]
+    last, times = max([exact[1], *times]), [end - 1 for end in times]
     censored, ended = table.spread * [of_censored.means, of_events.means]
     at_risk = np.cumsum((censored + ended)[::-1])[::-1]
-    times = [end - 1 for end in of_events.ends if end <= last]
     hazards = Hazards(at_risk, ended)
     spread = yield from variances(functools.partial(hazards.log_survival_influence, rows), times,
                                   np.cumsum(hazards.hazards), weighting)
@@ -96,26 +105,33 @@ def unions(ends: list[int], slots: Array, weights: Array, size: int) -> Program[
     return Unions(ends, rows, *((each / np.maximum(rows, 1))[by_time] for each in (totals, squares)))
 
 
-def with_drift(weighed: Unions, rows: Array, slots: Array, weights: Array, size: int, limits: Limits
-               ) -> Program[Unions]:
+def _parts(rows: Array, edges: Sequence[int], step: int) -> Array:
+    """Returns the ends of equal parts between the edges. rows: the estimates by time"""
+    reached, found = before(rows), list[int]()
+    for start, end in itertools.pairwise(edges):
+        if (within := reached[end] - reached[start]) >= STEPS_OF_PART * step:
+            count = max(int(within / max(reached[-1] / PARTS, STEPS_OF_PART * step)), 1)
+            found += [*np.searchsorted(reached, reached[start] + within * np.arange(1, count) / count), end]
+    return np.unique(np.array(found, np.intp))
+
+
+def with_drift(weighed: Unions, rows: Array, slots: Array, weights: Array, exact: int, step: int,
+               limits: Limits) -> Program[Unions]:
     """Finds by rough comparisons how the weights change within wide unions, as when the sickest die first.
 
-    rows: the estimates by time. size: of the group
+    rows: the estimates by time. exact: the last end up to which the rows' weights have been added up
     """
-    reached, step = before(rows), resolution(size, limits)
-    edges = np.minimum([0, *weighed.ends], len(rows))
-    part = max(reached[-1] / PARTS, STEPS_OF_PART * step)
-    inner = np.setdiff1d(np.searchsorted(reached, [
-        start + (end - start) * index / parts for start, end in itertools.pairwise(reached[edges].tolist())
-        for parts in [int((end - start) / part)] for index in range(1, parts)]), edges)
+    edges = [0, *(end for end in weighed.ends if end <= exact)]
+    inner = np.setdiff1d(_parts(rows, [*edges, len(rows)], step), edges)
     if not len(inner):
         return weighed
     guess, units = before(rows * weighed.means), 4 * limits.pooled
-    unit = step * guess[-1] / reached[-1] / units
+    unit = step * guess[-1] / math.fsum(rows) / units
     own = np.round(before(np.bincount(slots, weights, len(rows)))[inner] / unit)
-    low, high = yield from limits.rough(own, np.full(len(inner), int(2 * guess[-1] / unit)), units)
+    low, high = yield from limits.rough(own, np.full(len(inner), int(MOST_DRIFT * guess[-1] / unit)), units)
     found, knots = guess.copy(), np.union1d([*edges, len(rows)], inner)
     found[inner] = np.clip(guess[inner], low * unit, high * unit)
+    found[-1] = guess[-1] + (found - guess)[max(exact, *inner)]
     gained, guessed = np.maximum(np.diff(found[knots]), 0), np.diff(guess[knots])
     factors = np.divide(gained, guessed, out=np.ones(len(gained)), where=guessed > 0).repeat(np.diff(knots))
     return weighed._replace(means=weighed.means * factors, squares=weighed.squares * factors * factors)

@@ -32,11 +32,13 @@ class LifeTable(NamedTuple):
     counts: the "rows", and for "events" and for "censored" the end of each interval with its exact count.
         "shown" has the start and end of each stretch of times in which the curve is close to the exact one.
         "censored_within" has the start and end of the times with censored rows, if those are known
+    is_cut: whether nothing tells where the rows after the last count lie
     """
 
     spread: Array
     margins: Array
     counts: Document
+    is_cut: bool = False
 
 
 class _Expected(NamedTuple):
@@ -93,7 +95,7 @@ def _estimated(group: Group, counted: Sequence[Sequence[int]], limits: Limits) -
                                 for each in zip(cells, ranges, counted, totals, [span, whole], strict=True))
     spread = _while_at_risk(found, rows, limits.pooled)
     margins, is_close = _margins(spread, found[0].doubt, found[1].doubt, limits.pooled)
-    table = _table(rows, spread, counted, totals, is_close[:end], margins)
+    table = _table(rows, spread, counted, totals, is_close[:end], margins)._replace(is_cut=end < whole[1])
     return table if span == whole else table._replace(counts=table.counts | {"censored_within": span})
 
 
@@ -144,13 +146,17 @@ def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: 
     most, step = np.append(totals, rows - reached[-1])[interval], resolution(rows, limits)
     low, high = yield from limits.rough(before(own)[inner] - before(own)[edges[interval]], most, step)
     knots, guessed = np.append(edges, inner), guess[inner] - reached[interval]
-    # After the last count, nothing has scaled the guess, so it would fall short of every peak.
-    is_short = (interval == len(totals)) & (guessed < low)
-    values = np.append(reached, np.where(is_short, reached[interval] + (low + high) / 2, np.clip(
-        guess[inner], reached[interval] + low, reached[interval] + high)))
-    slack = np.append(np.zeros(len(edges)), np.maximum(high - low + 1 - least, 0) / 2)
+    # The guess strays further with each range from the nearest count, and the comparison then weighs more.
+    since = np.arange(len(inner)) + 1 - np.searchsorted(inner, edges[interval])
+    until = np.append(np.searchsorted(inner, edges[1:]), np.inf)[interval] - np.arange(len(inner))
+    astray, rough = np.square(0.4 * least) / (1 / since + 1 / until), np.square(high - low) / 12
+    share = astray / (astray + rough)
+    values = np.append(reached, reached[interval] + share * (low + high) / 2
+                       + (1 - share) * np.clip(guessed, low, high))
+    slack = np.append(np.zeros(len(edges)),
+                      np.maximum(high - low + 1 - least, 0) / 2 + np.sqrt(share * rough))
     knots, values, slack = (each[np.argsort(knots)] for each in (knots, values, slack))
-    spread = _scaled(expected, knots, np.maximum.accumulate(values))  # a short guess may pass the next one
+    spread = _scaled(expected, knots, np.maximum.accumulate(values))
     # Nothing tells where the rows between the crowded ranges are.
     loose = np.where(expected.fewest > 0, 0, np.maximum(spread, expected.further))
     doubt = (np.maximum(0.6 * least, 0.8 * between(loose, [*knots[1:], len(own)]))

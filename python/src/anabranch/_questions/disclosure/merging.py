@@ -48,14 +48,14 @@ def with_smallest(counts: Array, least: int, passes: Test, is_below: Comparison)
             if not passing.all():
                 return []
             break
-        partner = yield from _smallest(counts.sum(axis=1), partners, is_below)
+        partner = yield from smallest(counts.sum(axis=1), partners, is_below)
         partners.remove(partner)
         others.remove(partner)
         pool = sorted([*pool, partner])
     return sorted([[each] for each in others] + [pool] * bool(pool))
 
 
-def _smallest(sizes: Array, candidates: Sequence[int], is_below: Comparison) -> Program[int]:
+def smallest(sizes: Array, candidates: Sequence[int], is_below: Comparison) -> Program[int]:
     while candidates[1:]:
         heats = list(itertools.batched(candidates, COMPARED_AT_ONCE, strict=False))
         pairs = [pair for heat in heats for pair in itertools.combinations(heat, 2)]
