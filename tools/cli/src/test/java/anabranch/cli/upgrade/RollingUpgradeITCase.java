@@ -53,8 +53,7 @@ class RollingUpgradeITCase {
       federation.awaitOutput("python-b", "training round 3");
 
       // In each language, one site is upgraded after it has sent, and one while it trains.
-      federation.stopServer();
-      federation.serve(current);
+      federation.upgradeServer(current);
       for (String site : ServedFederation.SAMPLES.keySet()) {
         federation.startSite(site, current);
       }

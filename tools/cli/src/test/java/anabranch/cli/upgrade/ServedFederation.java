@@ -3,6 +3,7 @@ package anabranch.cli.upgrade;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import anabranch.client.invitation.Invitation;
 import anabranch.client.topic.AnnouncementReader;
 import anabranch.client.topic.CompactedTopic;
 import anabranch.client.topic.KafkaConnection;
@@ -47,7 +48,7 @@ final class ServedFederation implements AutoCloseable {
       """;
 
   private final Path folder;
-  private final KafkaConnection connection = new KafkaConnection("localhost:" + FreePort.find());
+  private KafkaConnection connection = new KafkaConnection("localhost:" + FreePort.find());
   private final Map<String, Process> processes = new LinkedHashMap<>();
 
   ServedFederation(Path folder) throws IOException {
@@ -69,14 +70,19 @@ final class ServedFederation implements AutoCloseable {
     }
   }
 
-  void serve(Release release) throws IOException {
+  private void serve(Release release) throws IOException {
     start(SERVER, command(release, "serve", "--port=0", "--state=" + file(SERVER, "state")));
   }
 
-  void stopServer() throws InterruptedException {
+  /** Returns once the new server has created the logins that the old invitations lack. */
+  void upgradeServer(Release release) throws Exception {
     Process server = processes.remove(SERVER);
     server.destroy();
     server.waitFor();
+    serve(release);
+    awaitOutput(SERVER, "enrolled without a login");
+    Path operator = file(SERVER, "state").resolve("operator.invite");
+    connection = Invitation.read(operator).settings().connection();
   }
 
   /** Starts a site on its state directory, after killing the process that ran it before. */
