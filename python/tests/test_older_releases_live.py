@@ -43,5 +43,6 @@ def test_an_older_package_and_an_older_site_are_refused_with_the_upgrade(commit,
 
         run = study.runs.submit_analysis(GLM, sites=["east", "south"])  # south has never been online
         study.start("south", "site", "own.invite", program=(*older, "-m", "anabranch"))
-        assert "refused by south (the site may need a newer release" in study.ended(run).reason
+        study.until(lambda: "the release of south is too old" in study.runs.show(run).reason)
+        study.runs.stop(run)
         assert study.runs.analysis(study.ended(study.runs.submit_analysis(GLM, sites=["east"]))).nobs > 300
