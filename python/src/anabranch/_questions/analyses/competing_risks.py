@@ -173,7 +173,7 @@ def _placed(group: Group, part: Sequence[int], ends: list[int], is_weighted: boo
         unions = yield from weighted_curves.with_drift(unions, found.spread, slots, weights, exact,
                                                        life_tables.resolution(group.size, limits), limits)
     return Placed(found.spread * unions.means, found.knots, np.sqrt(
-        np.square(found.doubt * unions.means)
+        np.square(found.uncertainty * unions.means)
         + weighted_curves.doubt(found.spread, unions._replace(ends=[*ends, size]))))
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import collections
 import itertools
 import math
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -53,11 +53,17 @@ class Placed(NamedTuple):
     """The rows of one status. knots: the times before which their number is counted or compared
 
     doubt: at each time, about how many rows may be on the wrong side of it
+    noise: the same for the errors of rough comparisons, which are independent from knot to knot
     """
 
     spread: Array
     knots: Array
     doubt: Array
+    noise: Array | float = 0
+
+    @property
+    def uncertainty(self) -> Array:
+        return np.asarray(np.sqrt(np.square(self.doubt) + np.square(self.noise)))
 
 
 def life_tables(cells: Array, timed: Sequence[Timed], whole: Timed, limits: Limits
@@ -94,7 +100,8 @@ def _estimated(group: Group, counted: Sequence[Sequence[int]], limits: Limits) -
     found = yield from together(placed(*each[:-1], rows, limits, each[-1])
                                 for each in zip(cells, ranges, counted, totals, [span, whole], strict=True))
     spread = _while_at_risk(found, rows, limits.pooled)
-    margins, is_close = _margins(spread, found[0].doubt, found[1].doubt, limits.pooled)
+    # The curve depends on a sum of the censored rows over time, in which their noise cancels out.
+    margins, is_close = _margins(spread, found[0].doubt, found[1].uncertainty, limits.pooled)
     table = _table(rows, spread, counted, totals, is_close[:end], margins)._replace(is_cut=end < whole[1])
     return table if span == whole else table._replace(counts=table.counts | {"censored_within": span})
 
@@ -139,32 +146,54 @@ def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: 
     expected = _expected(ranges, len(own), least)
     if span:
         expected.further[:span[0]] = expected.further[span[1]:] = 0
-    guess = before(_scaled(expected, edges, reached))
+    guess = before(spread := _scaled(expected, edges, reached))
     # An interval has many crowded ranges if one of three sites is small, or has a veto.
     inner = np.setdiff1d(ranges[:-1 if edges[-1] == len(own) else None, 1], edges)
+    further = np.fromiter(_in_gaps(_loose(expected, spread), np.union1d(edges, inner), least), np.intp)
+    inner = np.setdiff1d(np.append(inner, further), edges)
     interval = np.searchsorted(edges, inner) - 1
     most, step = np.append(totals, rows - reached[-1])[interval], resolution(rows, limits)
     low, high = yield from limits.rough(before(own)[inner] - before(own)[edges[interval]], most, step)
-    knots, guessed = np.append(edges, inner), guess[inner] - reached[interval]
+    knots = np.union1d(edges, inner)
+    low, high = _narrowed(np.append([reached] * 2, [low, high] + reached[interval], axis=1)[
+        :, np.argsort(np.append(edges, inner))], knots, ranges, least)
     # The guess strays further with each range from the nearest count, and the comparison then weighs more.
-    since = np.arange(len(inner)) + 1 - np.searchsorted(inner, edges[interval])
-    until = np.append(np.searchsorted(inner, edges[1:]), np.inf)[interval] - np.arange(len(inner))
-    astray, rough = np.square(0.4 * least) / (1 / since + 1 / until), np.square(high - low) / 12
-    share = astray / (astray + rough)
-    values = np.append(reached, reached[interval] + share * (low + high) / 2
-                       + (1 - share) * np.clip(guessed, low, high))
-    slack = np.append(np.zeros(len(edges)),
-                      np.maximum(high - low + 1 - least, 0) / 2 + np.sqrt(share * rough))
-    knots, values, slack = (each[np.argsort(knots)] for each in (knots, values, slack))
+    places, counted = np.arange(len(knots)), np.searchsorted(knots, edges)
+    interval = np.searchsorted(counted, places, "right")
+    since, until = places - counted[interval - 1], np.append(counted, np.inf)[interval] - places
+    astray, rough = np.square(0.4 * least) * since / (1 + since / until), np.square(high - low) / 12
+    share = np.divide(astray, astray + rough, out=np.ones(len(knots)), where=rough > 0)
+    values = share * (low + high) / 2 + (1 - share) * np.clip(guess[knots], low, high)
+    slack, noise = np.maximum(high - low + 1 - least, 0) / 2, share * rough
     spread = _scaled(expected, knots, np.maximum.accumulate(values))
-    # Nothing tells where the rows between the crowded ranges are.
-    loose = np.where(expected.fewest > 0, 0, np.maximum(spread, expected.further))
-    doubt = (np.maximum(0.6 * least, 0.8 * between(loose, [*knots[1:], len(own)]))
+    doubt = (np.maximum(0.6 * least, 0.8 * between(_loose(expected, spread), [*knots[1:], len(own)]))
              + np.maximum(slack, np.append(slack[1:], 0)))
-    doubt = doubt[np.searchsorted(knots, np.arange(len(own)), "right") - 1]
-    doubt[edges[1:] - 1] = 0
-    doubt[:edges[-1]] *= totals.any()
-    return Placed(spread, knots, doubt)
+    noise = 2 * np.sqrt((noise + np.append(noise[1:], noise[-1])) / 2)
+    doubts = np.array([doubt, noise])[:, np.searchsorted(knots, np.arange(len(own)), "right") - 1]
+    doubts[:, edges[1:] - 1] = 0
+    doubts[:, :edges[-1]] *= totals.any()
+    return Placed(spread, knots, *doubts)
+
+
+def _loose(expected: _Expected, spread: Array) -> Array:
+    """The rows between the crowded ranges, of which no test tells where they are."""
+    return np.where(expected.fewest > 0, 0, np.maximum(spread, expected.further))
+
+
+def _in_gaps(loose: Array, knots: Array, least: int) -> Iterator[int]:
+    """Further knots, which leave at most about `least` loose rows between any two."""
+    reached = before(loose)
+    for start, end in itertools.pairwise(reached[knots].tolist()):
+        parts = math.ceil((end - start) / least)
+        yield from np.searchsorted(reached, start + (end - start) * np.arange(1, parts) / parts).tolist()
+
+
+def _narrowed(bounds: Array, knots: Array, ranges: Array, least: int) -> tuple[Array, Array]:
+    """Each crowded range between two knots has `least` rows. bounds: the fewest and most before each knot"""
+    first, last = np.searchsorted(knots, ranges[:, 0], "right"), np.searchsorted(knots, ranges[:, 1])
+    certain = least * np.cumsum(np.bincount(last[first == last], minlength=len(knots)))[:len(knots)]
+    low, high = bounds - certain
+    return np.maximum.accumulate(low) + certain, np.minimum.accumulate(high[::-1])[::-1] + certain
 
 
 def _expected(ranges: Array, times: int, least: int) -> _Expected:
@@ -213,7 +242,7 @@ def _while_at_risk(statuses: Sequence[Placed], rows: int, least: int) -> Array:
     """Moves rows away from the times at which few are at risk, and censors the last few together."""
     spread = np.array([each.spread for each in statuses])
     at_risk = _at_risk(spread, rows)
-    for own, (_, knots, _) in zip(spread, statuses, strict=True):
+    for own, (_, knots, *_) in zip(spread, statuses, strict=True):
         weighted = _Expected(np.zeros(len(own)), own * at_risk, np.zeros(len(own), bool))
         own[:knots[-1]] = _scaled(weighted, knots, before(own)[knots])[:knots[-1]]
     at_risk = _at_risk(spread, rows)
