@@ -149,7 +149,7 @@ def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: 
     guess = before(spread := _scaled(expected, edges, reached))
     # An interval has many crowded ranges if one of three sites is small, or has a veto.
     inner = np.setdiff1d(ranges[:-1 if edges[-1] == len(own) else None, 1], edges)
-    further = np.fromiter(_in_gaps(_loose(expected, spread), np.union1d(edges, inner), least), np.intp)
+    further = np.fromiter(_in_gaps(expected, spread, np.union1d(edges, inner), least), np.intp)
     inner = np.setdiff1d(np.append(inner, further), edges)
     interval = np.searchsorted(edges, inner) - 1
     most, step = np.append(totals, rows - reached[-1])[interval], resolution(rows, limits)
@@ -180,9 +180,13 @@ def _loose(expected: _Expected, spread: Array) -> Array:
     return np.where(expected.fewest > 0, 0, np.maximum(spread, expected.further))
 
 
-def _in_gaps(loose: Array, knots: Array, least: int) -> Iterator[int]:
+def _in_gaps(expected: _Expected, spread: Array, knots: Array, least: int) -> Iterator[int]:
     """Further knots, which leave at most about `least` loose rows between any two."""
-    reached = before(loose)
+    # A peak between two gaps suggests fixed visits. The loose rows then come in heaps, which no knot divides.
+    is_gap = expected.fewest == 0
+    if (is_gap[:-2] & expected.is_peak[1:-1] & is_gap[2:]).any():
+        return
+    reached = before(_loose(expected, spread))
     for start, end in itertools.pairwise(reached[knots].tolist()):
         parts = math.ceil((end - start) / least)
         yield from np.searchsorted(reached, start + (end - start) * np.arange(1, parts) / parts).tolist()
