@@ -190,7 +190,7 @@ def crashes(study, last, first, *others):
 def restored_folder_with_another_table(study, last, first, *others):
     folder, copy = study.home(first) / "site-state", study.home(first) / "backup"
     study.until((study.home(first) / f"holding-{study.round}").exists)
-    shutil.copytree(folder, copy)
+    shutil.copytree(folder, copy, symlinks=True)
     study.deliver([first, *others])
     for site in first, last:
         study.crash(site)

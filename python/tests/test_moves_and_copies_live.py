@@ -5,7 +5,7 @@ import shutil
 
 import numpy as np
 import pytest
-from consortium import Consortium, consenting, write_app
+from consortium import Consortium, consenting, with_markers, write_app
 from safetensors.numpy import load_file
 
 from anabranch._apps.folder import AppFolder
@@ -60,8 +60,9 @@ class Study(Consortium):
         assert self.ended(first).state == "finished"
 
     def configure(self, site, max_runs):
-        (self.home(site) / "site.yaml").write_text(consenting(
-            f"data: {{table: table.csv}}\nstatistics: {{table: [age, bmi]}}\nmax_runs: {max_runs}\n"))
+        (self.home(site) / "site.yaml").write_text(with_markers(consenting(
+            f"data: {{table: table.csv}}\nstatistics: {{table: [age, bmi]}}\nmax_runs: {max_runs}\n"
+        ), self.folder), "utf-8")
 
     def summarize(self, column):
         return self.runs.submit_statistics("table", [column], settings=MASKED)
@@ -164,7 +165,7 @@ def test_runs_wait_while_a_site_runs_twice_and_then_use_the_rows_of_the_copy_tha
     assert study.ended(study.summarize("bmi")).state == "finished"
     assert "twice" not in study.output("east") + study.output("operator")
 
-    shutil.copytree(study.home("east"), study.home("copy"), dirs_exist_ok=True)
+    shutil.copytree(study.home("east"), study.home("copy"), symlinks=True, dirs_exist_ok=True)
     study.write_table("copy", rows_of("east")[:30])
     study.start("copy", "site", "own.invite")
     for name in "east", "copy":

@@ -5,6 +5,7 @@ from __future__ import annotations
 
 import abc
 import contextlib
+import json
 import os
 import pathlib
 import shutil
@@ -124,7 +125,7 @@ class Anabranch(System):
         study = self._study
         study.command("operator", "invite", name)  # with --output, it would start a JVM
         (study.home("operator") / f"{name}.invite").rename(study.home(name) / "own.invite")
-        config = f"data:\n  images: {str(self.shared / f'{name}.npz')!r}\n"
+        config = f"data:\n  images: {json.dumps(str(self.shared / f'{name}.npz'), ensure_ascii=False)}\n"
         (study.home(name) / "site.yaml").write_text(consenting(config), "utf-8")
         study.start(name, "site", "own.invite")
         self._add_site(study.processes[name])
