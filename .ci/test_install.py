@@ -247,7 +247,7 @@ for site in "hospital-1", "hospital-2":
             self.decide(machines, sites, "awaits approval", APPROVE)
             self.assertRegex(self.operator.run(FOLLOW), "final version +5")
             compared = self.operator.run(COMPARE)
-            self.assertRegex(compared, r"\n2 +risk +finished +5 +0\.05 .*\n3 .* 5 +0\.2 ")
+            self.assertRegex(compared, r"\n2 +risk +finished +0\.05 +5 .*\n3 +risk +finished +0\.2 +5 ")
             self.assertRegex(compared, r"\nrow,probability\n1,0\.\d+\n2,")
             for site in sites:
                 site.await_output(r"run 3 \(risk\): finished")
