@@ -93,6 +93,13 @@ def test_a_curve_is_close_to_the_exact_one_or_absent_and_its_counts_are_exact(na
         assert_counts_are_exact_and_pass(found, arm, rows, study.limits)
 
 
+def test_a_curve_is_absent_where_fixed_visits_hide_heaps_of_events():
+    study = STUDIES["Quarterly visits, 200 patients"]
+    excess = [studies.compared(found, arm, rows)["excess"].max() for sites in map(study.sites, range(10))
+              for found in [study.fitted(sites)] for arm, rows in pd.concat(sites.values()).groupby("arm")]
+    assert np.nanmax(excess) < 2
+
+
 def test_comparisons_and_wider_intervals_make_up_for_a_small_third_site():
     study = Study(40_000, (1, 800, 1200), step=7, times={"every": 7, "until": 728})
     found = study.fitted(sites := study.sites(0))

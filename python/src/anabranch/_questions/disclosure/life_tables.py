@@ -182,9 +182,9 @@ def _loose(expected: _Expected, spread: Array) -> Array:
 
 def _in_gaps(expected: _Expected, spread: Array, knots: Array, least: int) -> Iterator[int]:
     """Further knots, which leave at most about `least` loose rows between any two."""
-    # A peak between two gaps suggests fixed visits. The loose rows then come in heaps, which no knot divides.
-    is_gap = expected.fewest == 0
-    if (is_gap[:-2] & expected.is_peak[1:-1] & is_gap[2:]).any():
+    # A peak between two long gaps suggests fixed visits, whose heaps of loose rows no knot divides.
+    crowded, reach = before(expected.fewest > 0), 2 * least
+    if (expected.is_peak[reach:-reach] & (crowded[2 * reach + 1:] - crowded[:-2 * reach - 1] == 1)).any():
         return
     reached = before(_loose(expected, spread))
     for start, end in itertools.pairwise(reached[knots].tolist()):
