@@ -23,7 +23,7 @@ from anabranch._questions.analyses.partial_likelihood import PartialLikelihood
 from anabranch._questions.analyses.weighting import Weighting
 from anabranch._questions.disclosure.life_tables import LifeTable, resolution
 from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.disclosure.time_intervals import before
+from anabranch._questions.disclosure.merging import before
 from anabranch._questions.totals.program import WIDE_BITS, Program, add_reals, together
 
 # The correction for estimated weights adds up the terms of the propensity model over the events until some

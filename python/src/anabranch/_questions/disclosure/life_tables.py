@@ -17,7 +17,8 @@ import numpy as np
 from anabranch._base.documents import Document
 from anabranch._base.vectors import Array
 from anabranch._questions.disclosure.limits import Limits
-from anabranch._questions.disclosure.time_intervals import Group, Intervals, Timed, before, between, pooled
+from anabranch._questions.disclosure.merging import before
+from anabranch._questions.disclosure.time_intervals import Group, Intervals, Timed, between, pooled
 from anabranch._questions.totals.program import Program, Request, counts, together
 
 # A curve has a value where its margin is at most the tolerance, which keeps the error within 0.02. In a small
@@ -157,14 +158,8 @@ def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: 
     knots = np.union1d(edges, inner)
     low, high = _narrowed(np.append([reached] * 2, [low, high] + reached[interval], axis=1)[
         :, np.argsort(np.append(edges, inner))], knots, ranges, least)
-    # The guess strays further with each range from the nearest count, and the comparison then weighs more.
-    places, counted = np.arange(len(knots)), np.searchsorted(knots, edges)
-    interval = np.searchsorted(counted, places, "right")
-    since, until = places - counted[interval - 1], np.append(counted, np.inf)[interval] - places
-    astray, rough = np.square(0.4 * least) * since / (1 + since / until), np.square(high - low) / 12
-    share = np.divide(astray, astray + rough, out=np.ones(len(knots)), where=rough > 0)
-    values = share * (low + high) / 2 + (1 - share) * np.clip(guess[knots], low, high)
-    slack, noise = np.maximum(high - low + 1 - least, 0) / 2, share * rough
+    values, noise = _blended(guess[knots], low, high, np.searchsorted(knots, edges), least)
+    slack = np.maximum(high - low + 1 - least, 0) / 2
     spread = _scaled(expected, knots, np.maximum.accumulate(values))
     doubt = (np.maximum(0.6 * least, 0.8 * between(_loose(expected, spread), [*knots[1:], len(own)]))
              + np.maximum(slack, np.append(slack[1:], 0)))
@@ -173,6 +168,21 @@ def placed(own: Array, ranges: Array, ends: Sequence[int], totals: Array, rows: 
     doubts[:, edges[1:] - 1] = 0
     doubts[:, :edges[-1]] *= totals.any()
     return Placed(spread, knots, *doubts)
+
+
+def _blended(guess: Array, low: Array, high: Array, counted: Array, least: int) -> tuple[Array, Array]:
+    """Returns the estimated rows before each knot, and their variance.
+
+    The guess strays further with each knot from the nearest count, and the comparison then weighs more.
+
+    low, high: the outcome of the rough comparisons. counted: the positions of the knots with exact counts
+    """
+    places = np.arange(len(guess))
+    interval = np.searchsorted(counted, places, "right")
+    since, until = places - counted[interval - 1], np.append(counted, np.inf)[interval] - places
+    astray, rough = np.square(0.4 * least) * since / (1 + since / until), np.square(high - low) / 12
+    share = np.divide(astray, astray + rough, out=np.ones(len(guess)), where=rough > 0)
+    return share * (low + high) / 2 + (1 - share) * np.clip(guess, low, high), share * rough
 
 
 def _loose(expected: _Expected, spread: Array) -> Array:

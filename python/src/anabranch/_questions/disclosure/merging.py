@@ -82,7 +82,7 @@ def smallest_ranges(counts: Array, passes: Test) -> Program[Array]:
     counts: by bin, and then by anything in which a range must pass
     passes: must fail an empty range, or else a failure would show where a single row is
     """
-    running = _running(counts)
+    running = before(counts)
     tested, found = np.array([[0, len(counts)]]), np.zeros((0, 2), np.int64)
     while len(tested):
         levels = [tested]
@@ -98,7 +98,8 @@ def smallest_ranges(counts: Array, passes: Test) -> Program[Array]:
     return np.asarray(found[np.append(found[1:, 0], len(counts))[:len(found)] >= found[:, 1]])
 
 
-def _running(counts: Array) -> Array:
+def before(counts: Array) -> Array:
+    """The sum before each place, and then that of all."""
     return np.cumulative_sum(counts, axis=0, include_initial=True)
 
 
@@ -110,7 +111,7 @@ def _halves(ranges: Array) -> Array:
 
 def without_vetoed(counts: Array, ends: Sequence[int], is_vetoed: Test) -> Program[list[int]]:
     """Keeps those ends of intervals that leave no site with a vetoed cell. It divides from the top down."""
-    running, edges = _running(counts)[[0, *ends]], [0, *ends]
+    running, edges = before(counts)[[0, *ends]], [0, *ends]
     if (yield from is_vetoed(running[-1:])).any():
         return []
     kept, wide = [len(ends)], [(0, len(ends))] * (len(ends) > 1)

@@ -16,6 +16,7 @@ from anabranch._base.vectors import Array
 from anabranch._questions.disclosure import close_cuts
 from anabranch._questions.disclosure.close_cuts import Ordered
 from anabranch._questions.disclosure.limits import Limits
+from anabranch._questions.disclosure.merging import before
 from anabranch._questions.totals.program import Program, Request, counts, together
 
 CENSORED, EVENTS = 0, 1
@@ -35,11 +36,6 @@ class Timed(NamedTuple):
 
 def pooled(own: Array) -> Program[Array]:
     return (yield Request("counts by interval", [counts(own)]))[0]
-
-
-def before(values: Array) -> Array:
-    """The sum before each time, and then that of all."""
-    return np.append(0, np.cumsum(values))
 
 
 def between(values: Array, ends: Sequence[int] | Array) -> Array:
