@@ -374,8 +374,12 @@ class Reader:
         ends = self._offsets_at(OFFSET_END, range(self.partitions()))
         found = self._offsets_at(since, ends)
         if unfound := [number for number, offset in found.items() if offset < 0]:
-            for number, oldest in self._offsets_at(0, unfound).items():
-                found[number] = ends[number] if oldest >= 0 else OFFSET_BEGINNING
+            oldest = self._offsets_at(0, unfound)
+            # The broker may have removed those files between the two searches.
+            if shortened := [number for number in unfound if oldest[number] > 0]:
+                found |= self._offsets_at(since, shortened)
+            found |= {number: ends[number] if oldest[number] >= 0 else OFFSET_BEGINNING
+                      for number in unfound if found[number] < 0}
         self.begin_at(found)
 
     def begin_with_existing(self, since: int) -> None:
