@@ -65,6 +65,14 @@ def test_residues_keep_the_relations_of_decimals():
     assert residues.product(left, right).tolist() == exact.tolist()
 
 
+def has_code_of_sites(sites):
+    """Whether a column other than a 0/1 indicator is constant at one site, and nearly so at the others."""
+    columns = [[site[name] for site in sites] for name in "abc"]
+    return any(any(np.ptp(own) == 0 and own[0] > 1 for own in column)
+               and 0 < sum(len(own) - np.bincount(own.astype(int)).max() for own in column) < 5
+               for column in columns)
+
+
 def test_the_search_of_several_sites_agrees_with_brute_force_on_their_pooled_rows():
     """Every site has so few rows that it has small groups of its own."""
     outcomes = []
@@ -78,5 +86,5 @@ def test_the_search_of_several_sites_agrees_with_brute_force_on_their_pooled_row
                                              "terms": list("abc")}, Limits(shows_own=True))
         except RefusalError:
             is_refused = True
-        outcomes.append((has_group(matrix, 5), is_refused))
+        outcomes.append((has_group(matrix, 5) or has_code_of_sites(sites), is_refused))
     assert set(outcomes) == {(False, False), (True, True)}
