@@ -89,3 +89,29 @@ def test_standing_sites_keep_the_counts_of_two_runs_apart_after_a_restart(tmp_pa
                 study.kill(site)
                 study.start_site(site, opt_ins)
     assert min(map(len, counted)) > 5 and pd.concat(counted).drop_duplicates().sort_values().diff().min() >= 5
+
+
+@pytest.mark.full
+def test_sites_with_a_memory_budget_keep_the_curves_of_a_cohort_and_its_arms_apart(tmp_path):
+    from test_group_cuts import DAILY, assert_no_few_rows, counted, curve, studies
+
+    sites = studies.Study().sites(3)
+    with Consortium(tmp_path, by_default=True) as study:
+        study.serve()
+        for site, rows in sites.items():
+            study.invite(site)
+            rows.to_csv(study.home(site) / "rows.csv", index=False)
+            study.start_site(site, "  train: rows.csv\nanalyses: {train: {kaplan-meier: [days, died, arm]}}\n"
+                                   "max_memory: 200mb\n")
+        found = {}
+        for column in "all", "arm":
+            run = study.runs.submit_analysis(curve(column, DAILY))
+            if not found:
+                study.decide(*sites)
+            found[column] = study.runs.analysis(study.ended(run))
+    for status in "events", "censored":
+        answers = [counted(result, column, status) for column, result in found.items()]
+        assert min(len(each) for answer in answers for each in answer) > 10
+        assert_no_few_rows(answers)
+    for arm, rows in pd.concat(sites.values()).groupby("arm"):
+        assert studies.compared(found["arm"], arm, rows)["error"].max() < 0.02
