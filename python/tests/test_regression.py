@@ -157,7 +157,7 @@ def test_too_few_clusters_are_an_error(kind, terms, least):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(size(16, full=600)))
-def test_a_logistic_model_has_a_result_exactly_if_its_maximum_exists(seed):
+def test_a_logistic_model_has_a_result_if_its_maximum_exists_and_is_not_flat(seed):
     """It exists unless some direction raises the likelihood of a row and lowers that of none."""
     random = np.random.default_rng(seed)
     x = np.column_stack([random.normal(size=30).round(seed % 3), random.random((30, 2)) < [0.15, 0.5]])
@@ -168,6 +168,9 @@ def test_a_logistic_model_has_a_result_exactly_if_its_maximum_exists(seed):
     outcome, _ = sums_of({"one": rows[:9], "two": rows[9:]}, glm(terms=list("abc")), NO_LIMITS)
     if gain.fun < -1e-7:
         assert list(outcome) == ["error"] and re.search("separate .* merge|nothing to fit", outcome["error"])
+    elif "keeps growing" in outcome.get("error", ""):
+        # Nearly separated outcomes have a maximum whose standard error is in the hundreds.
+        assert sm.Logit(died, sm.add_constant(x)).fit(disp=0, maxiter=100).bse.max() > 100
     else:
         assert "result" in outcome or "is constant" in outcome["error"]
 
