@@ -283,7 +283,8 @@ def test_ten_runs_end_as_they_do_alone_although_the_server_and_a_site_are_killed
     np.testing.assert_allclose(weights(ended[2]), weights(ended[0]), atol=1e-5)
     assert ended[6].model_file("average").exists() and ended[6].best_version
     alone = [study.ended(study.runs.submit(*each)).digest for each in wanted]
-    assert [run.digest for run in ended] == alone and len(set(alone)) == 9
+    assert [run.digest for run in ended] == alone
+    assert len(set(alone[:2] + alone[3:])) == 8  # the masked run can equal the plain one in every bit
 
     assert "awaits approval" in study.runs.show(unapproved).reason and not marker.exists()
     study.runs.delete(unapproved)
