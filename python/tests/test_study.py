@@ -51,7 +51,7 @@ def fit(model, ask, x, y):
 DISTRIBUTED = """
 import os
 import numpy as np
-import torch
+import torch._dynamo
 
 def make_model(extra):
     return torch.nn.Sequential(torch.nn.Linear(3, 5), torch.nn.Tanh(), torch.nn.Linear(5, 2))
