@@ -123,7 +123,8 @@ class TestFederation:
         from_zero = REGRESSION.replace("np.random.normal(0, 0.1, 3)", "np.zeros(3)")
         app = write_app(study.folder / "app", from_zero + "    print('ε')\n")
         for site in SITES:
-            study.start_site(site)
+            # qemu lists its own root folder, so the sandbox would lack the loader that qemu itself needs.
+            study.start_site(site, "sandbox: {read: [/lib64], write: [.]}" if site == "aarch64" else "")
         run = study.runs.submit(app, {"training.extra": {"batches": 1, "hold": 2}, "cohort.size": len(SITES),
                                       "training.learning-rate": 0.2})
         for site in SITES:
