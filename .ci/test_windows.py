@@ -94,7 +94,7 @@ def test_no_process_of_a_run_outlives_it_or_its_site(tmp_path, is_killed):
 
 def started(folder):
     process = RunProcess(folder)
-    process.start(None, WorkerConfig(task="training", launch=LAUNCH))
+    process.start(None, WorkerConfig(task="training", launch=LAUNCH), {})
     return process
 
 
