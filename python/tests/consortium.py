@@ -2,9 +2,11 @@
 """A server, sites and unmasking servers as processes, each with a folder and a home of its own."""
 
 import contextlib
+import itertools
 import json
 import os
 import pathlib
+import random
 import re
 import shutil
 import socket
@@ -21,6 +23,7 @@ from anabranch._protocol.transport.cluster import Cluster
 from anabranch._researcher.manager import Manager
 
 PATIENCE = 600
+_PORTS = itertools.cycle(random.SystemRandom().sample(range(10_000, 32_768), 5000))
 THIS = sys.executable, "-m", "anabranch"
 # Least squares with shuffled batches. A site waits in round `hold` until its folder has a file `go`.
 REGRESSION = """
@@ -70,9 +73,13 @@ def table_of(site):
 
 
 def free_ports(count):
-    with contextlib.ExitStack() as stack:
-        servers = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [server.getsockname()[1] for server in servers]
+    """They are below the system's own range, from which any process could get them before a server starts."""
+    ports = []
+    while len(ports) < count:
+        port = next(_PORTS)
+        with contextlib.suppress(OSError), socket.create_server(("127.0.0.1", port)):
+            ports.append(port)
+    return ports
 
 
 def get_json(url, token=None):

@@ -14,7 +14,6 @@ import json
 import os
 import pathlib
 import random
-import socket
 import struct
 import subprocess
 import sys
@@ -22,6 +21,7 @@ import tempfile
 import time
 
 import numpy as np
+from consortium import free_ports
 
 import anabranch
 from anabranch._protocol.transport.topics import Topics
@@ -56,12 +56,6 @@ def site(name, gate, size):
 
     model = anabranch.join(f"{name}.invite", initial(int(size)), fit, samples=10, state="state").model
     print(f"ended with {digest(model['w'])} {digest(model['head'])}", flush=True)
-
-
-def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
 
 
 class Machine:
@@ -124,7 +118,7 @@ class Federation:
         root.mkdir()
         self.gate, self.rounds = root / "gate", rounds
         self.allow(0)
-        address = f"127.0.0.1:{free_port()}"
+        address = f"127.0.0.1:{free_ports(1)[0]}"
         self.server = Machine(root, "server", [*COMMAND, "serve", "--port=0", f"--address={address}"])
         stack.callback(self.server.close)
         self.sites = []
@@ -134,7 +128,7 @@ class Federation:
             stack.callback(self.sites[-1].close)
         self.machines = [self.server, *self.sites]
         (self.server.folder / "federation.yaml").write_text(
-            f"federation: default\nkafka.bootstrap-servers: localhost:{free_port()}\n"
+            f"federation: default\nkafka.bootstrap-servers: localhost:{free_ports(1)[0]}\n"
             f"cohort: {{size: 2, min-available: 2}}\nround: {{limit: {rounds}, deadline: 1h}}\n"
             "aggregation.optimizer: momentum(1, 0.5)\n"
             + ("encoding: {preset: top-k(0.2), error-feedback: true}\n" if size < 5_000_000 else ""))
