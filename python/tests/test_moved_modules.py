@@ -11,6 +11,8 @@ from anabranch._moved import MOVED
 
 @pytest.mark.parametrize("former", MOVED)
 def test_a_former_path_is_the_same_module(former):
+    if former in ("anabranch.budget.checkpoints", "anabranch.budget.recompute"):
+        pytest.importorskip("torch")
     assert importlib.import_module(former) is importlib.import_module(MOVED[former])
 
 

@@ -160,6 +160,7 @@ def test_a_masked_run_continues_with_its_momentum_after_a_site_has_lost_its_fold
 
 @pytest.mark.full
 def test_runs_wait_while_a_site_runs_twice_and_then_use_the_rows_of_the_copy_that_is_left(study):
+    pytest.importorskip("pandas")
     study.kill("east")
     study.start("east", "site", "own.invite")
     assert study.ended(study.summarize("bmi")).state == "finished"
