@@ -18,8 +18,9 @@ pytestmark = [pytest.mark.full, pytest.mark.skipif(sys.platform != "linux", reas
 pd, formulas = pytest.importorskip("pandas"), pytest.importorskip("statsmodels.formula.api")
 SITES = [f"site-{number:02}" for number in range(50)]
 TABLES = tables(8, {site: 60 + 11 * number for number, site in enumerate(SITES)})
+# The mean age rises from site to site, and the last site's costs are over a thousand times the first's.
 REGRESSION = {"kind": "glm", "family": "gaussian", "outcome": "cost", "terms": ["exposure", "sex"],
-              "categories": {"sex": CATEGORIES["sex"]}}
+              "categories": {"sex": CATEGORIES["sex"]}, "differs_by_site": ["cost"]}
 SERVER = "kafka", "jobmanager", "taskmanager", "second-taskmanager", "operator"
 WARM, ROUNDS = 3, 12
 
@@ -38,7 +39,7 @@ def study(tmp_path_factory):
         study.command("operator", "topics", "create", "--acls", AS_ADMIN)
         study.command("operator", "keys", "new", "--out=job.key")
         for_all(lambda site: study.invite(site, AS_ADMIN, f"--property=sasl.jaas.config={jaas(site)}"))
-        start_manager(study, openers=())
+        start_manager(study, "--max-runs=1", openers=())  # a job takes both slots
         for site, rows in TABLES.items():
             start_with_table(study, site, rows)
         study.until(lambda: len(study.runs.sites()) == len(SITES))
