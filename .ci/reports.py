@@ -4,6 +4,7 @@
 reports.py skips FOLDER     fail if a Java test was skipped for lack of a tool or package
 reports.py count FOLDER     print the number of tests
 reports.py slowest FOLDER   print the seconds of the slowest classes
+reports.py failures FOLDER  print the first lines of each failure
 """
 from __future__ import annotations
 
@@ -15,6 +16,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 SLOWEST = 10
+LINES_OF_A_FAILURE = 20
 # Endurance tests have their own parts, and a job in a shell's background cannot be interrupted.
 EXPECTED_SKIPS = re.compile(r"System property \[endurance\]|^\S+PowerLossITCase|ignores SIGINT")
 
@@ -51,6 +53,15 @@ def slowest(folder: str) -> Iterator[str]:
         yield f"{seconds[name]:6.1f} {name}"
 
 
+def failures(folder: str) -> Iterator[str]:
+    for case in elements(folder, "testcase"):
+        for failure in [*case.iter("failure"), *case.iter("error")]:
+            yield f"{case.get('classname')}#{case.get('name')}"
+            # Surefire's text begins with the message, and pytest's with the test's source.
+            lines = (failure.text if failure.get("type") else failure.get("message")) or ""
+            yield from (f"  {line:.300}" for line in lines.splitlines()[:LINES_OF_A_FAILURE])
+
+
 if __name__ == "__main__":
     match sys.argv[1:]:
         case ["skips", reports]:
@@ -59,5 +70,7 @@ if __name__ == "__main__":
             print(count(reports))
         case ["slowest", reports]:
             print(*slowest(reports), sep="\n")
+        case ["failures", reports]:
+            print(*failures(reports), sep="\n")
         case _:
             sys.exit(__doc__)
