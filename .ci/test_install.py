@@ -30,6 +30,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[1]
 sys.path.append(str(ROOT / "python/tests"))
 from certificates import self_signed  # noqa: E402
 from connect_proxy import ConnectProxy, copy_both_ways  # noqa: E402
+from consortium import free_ports  # noqa: E402
 
 PAGE = (ROOT / "docs/your-own-model.md").read_text(encoding="utf-8")
 INSTALL, TABLES, SERVE, INVITE, SITE_INSTALL, JOIN, EXPORT, BACK, SIMULATE = re.findall(
@@ -44,12 +45,6 @@ PYPI_LIMIT_BYTES = 100_000_000
 
 # The operator's port is on localhost. This sends it through the proxy too, for what only an operator may do.
 WITHOUT_EXEMPTIONS = "import anabranch._protocol.proxy.tunnel as t; t.is_exempt = lambda *_: False; "
-
-
-def free_ports(count: int) -> list[int]:
-    with contextlib.ExitStack() as stack:
-        servers = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(count)]
-        return [server.getsockname()[1] for server in servers]
 
 
 class Machine:
