@@ -3,7 +3,6 @@ package anabranch.kafka.broker;
 
 import anabranch.protocol.Internal;
 import java.io.IOException;
-import java.lang.reflect.Field;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -12,14 +11,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.Collectors;
 import kafka.log.LogManager;
-import kafka.server.BrokerServer;
-import kafka.server.KafkaRaftServer;
 import org.apache.kafka.common.config.TopicConfig;
 import org.apache.kafka.storage.internals.log.LogConfig;
 import org.apache.kafka.storage.internals.log.LogSegment;
 import org.apache.kafka.storage.internals.log.LogStartOffsetIncrementReason;
 import org.apache.kafka.storage.internals.log.UnifiedLog;
-import scala.Option;
 import scala.jdk.javaapi.CollectionConverters;
 
 /**
@@ -41,13 +37,7 @@ public final class BrokerLogs {
   private final LogManager manager;
 
   public BrokerLogs(LocalBroker broker) {
-    try {
-      Field field = KafkaRaftServer.class.getDeclaredField("broker");
-      field.setAccessible(true);
-      manager = ((BrokerServer) ((Option<?>) field.get(broker.server())).get()).logManager();
-    } catch (ReflectiveOperationException e) {
-      throw new IllegalStateException("this Kafka release differs from the one of the build", e);
-    }
+    manager = broker.broker().logManager();
   }
 
   /**

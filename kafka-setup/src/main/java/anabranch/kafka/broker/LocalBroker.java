@@ -4,12 +4,16 @@ package anabranch.kafka.broker;
 import anabranch.protocol.storage.Directories;
 import java.io.OutputStream;
 import java.io.PrintStream;
+import java.lang.reflect.Field;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import java.util.Properties;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import kafka.server.BrokerServer;
 import kafka.server.KafkaConfig;
 import kafka.server.KafkaRaftServer;
 import org.apache.kafka.common.Uuid;
@@ -18,6 +22,7 @@ import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.metadata.bootstrap.BootstrapDirectory;
 import org.apache.kafka.metadata.properties.MetaPropertiesEnsemble;
 import org.apache.kafka.metadata.storage.Formatter;
+import scala.Option;
 
 /**
  * A Kafka broker in this JVM: the real one, in KRaft mode, with one node and transactions. It
@@ -28,8 +33,10 @@ import org.apache.kafka.metadata.storage.Formatter;
  */
 public final class LocalBroker implements AutoCloseable {
 
-  private static final long LEAVE_MILLIS = 15_000;
-  private static final long SHUTDOWN_MILLIS = 30_000;
+  private static final long LEAVE_SECONDS = 15;
+
+  /** Only ends a hang. Kafka syncs every partition, which is slow on a busy disk. */
+  private static final long SHUTDOWN_MINUTES = 5;
 
   private static LocalBroker shared;
 
@@ -105,7 +112,7 @@ public final class LocalBroker implements AutoCloseable {
       LocalBroker broker = new LocalBroker(server, port, directory, lock);
       broker.jobs = jobs;
       if (hasLogins) {
-        broker.sites = SiteRequests.install(server, directory.path());
+        broker.sites = SiteRequests.install(broker.broker(), directory.path());
       }
       return broker;
     } catch (Exception e) {
@@ -142,6 +149,16 @@ public final class LocalBroker implements AutoCloseable {
     return server;
   }
 
+  BrokerServer broker() {
+    try {
+      Field field = KafkaRaftServer.class.getDeclaredField("broker");
+      field.setAccessible(true);
+      return (BrokerServer) ((Option<?>) field.get(server)).get();
+    } catch (ReflectiveOperationException e) {
+      throw new IllegalStateException("this Kafka release differs from the one of the build", e);
+    }
+  }
+
   /** The port on localhost. */
   public int port() {
     return port;
@@ -162,26 +179,27 @@ public final class LocalBroker implements AutoCloseable {
     if (sites != null) {
       sites.close();
     }
-    Thread shutdown = new Thread(this::shutDown, "local-broker-shutdown");
-    shutdown.setDaemon(true);
-    shutdown.start();
-    try {
-      shutdown.join(LEAVE_MILLIS);
-      // A broker that lost its session asks its controller for leave and gets no answer for
-      // minutes;
-      // an interrupt ends that wait alone, and the shutdown goes on.
-      shutdown.interrupt();
-      shutdown.join(SHUTDOWN_MILLIS);
-    } catch (InterruptedException e) {
-      Thread.currentThread().interrupt();
+    // A broker that has lost its session would wait minutes for its controller's permission.
+    broker()
+        .lifecycleManager()
+        .controlledShutdownFuture()
+        .completeOnTimeout(null, LEAVE_SECONDS, TimeUnit.SECONDS);
+    // An interrupt would abandon Kafka's shutdown, so it has its own thread, and join ignores one.
+    boolean hasEnded =
+        CompletableFuture.supplyAsync(
+                this::shutDown, Thread.ofPlatform().daemon().name("local-broker-shutdown")::start)
+            .completeOnTimeout(false, SHUTDOWN_MINUTES, TimeUnit.MINUTES)
+            .join();
+    if (hasEnded) {
+      lock.close();
+      directory.deleteIfTemporary();
     }
-    lock.close();
-    directory.deleteIfTemporary();
   }
 
-  private void shutDown() {
+  private boolean shutDown() {
     server.shutdown();
     server.awaitShutdown();
+    return true;
   }
 
   /** Gives a new directory its cluster id; leaves one that has it as it is. */

@@ -15,7 +15,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.StreamSupport;
 import kafka.network.RequestChannel;
 import kafka.server.BrokerServer;
-import kafka.server.KafkaRaftServer;
 import org.apache.kafka.common.KafkaException;
 import org.apache.kafka.common.message.ProduceRequestData.PartitionProduceData;
 import org.apache.kafka.common.message.ProduceRequestData.TopicProduceData;
@@ -26,7 +25,6 @@ import org.apache.kafka.common.record.Records;
 import org.apache.kafka.common.requests.ProduceRequest;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import scala.Option;
 import scala.reflect.ClassTag;
 
 /**
@@ -71,11 +69,8 @@ final class SiteRequests extends ArrayBlockingQueue<Object> implements AutoClose
     this.traffic = new ConcurrentHashMap<>(LoginTraffic.read(directory));
   }
 
-  static SiteRequests install(KafkaRaftServer server, Path directory)
+  static SiteRequests install(BrokerServer broker, Path directory)
       throws IOException, ReflectiveOperationException {
-    Field ofServer = KafkaRaftServer.class.getDeclaredField("broker");
-    ofServer.setAccessible(true);
-    BrokerServer broker = (BrokerServer) ((Option<?>) ofServer.get(server)).get();
     RequestChannel channel = broker.socketServer().dataPlaneRequestChannel();
     Field queue = RequestChannel.class.getDeclaredField("requestQueue");
     queue.setAccessible(true);
