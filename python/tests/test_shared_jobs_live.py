@@ -15,6 +15,8 @@ from test_run_manager import AS_ADMIN, jaas, start_flink, start_kafka, start_man
 import anabranch
 from anabranch import AnabranchError
 from anabranch._base import documents
+from anabranch._protocol.transport.shared_job import Connection
+from anabranch.errors import Away
 
 sm = pytest.importorskip("statsmodels.api")
 pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore::anabranch.AnabranchWarning")]
@@ -154,6 +156,11 @@ def test_sites_that_have_finished_repeat_the_sums_that_the_server_has_lost(study
         study.start(site, "site", "own.invite")
 
     assert study.runs.analysis(run).table.equals(expected)
+
+
+def test_a_job_that_has_ended_is_not_blamed_on_the_invitation(study):
+    with pytest.raises(Away, match="^the question's job has ended, or is not ready yet$"):
+        Connection(study.invitation("east"), "default-runs.sums-0123456789abcdef")
 
 
 @pytest.mark.full

@@ -13,6 +13,7 @@ from anabranch._base import documents
 from anabranch._base.documents import Document
 from anabranch._protocol.invitation import Invitation
 from anabranch._protocol.privacy.envelope import seal
+from anabranch._protocol.transport.access import AccessDenied, TopicMissing
 from anabranch._protocol.transport.cluster import Cluster
 from anabranch._protocol.wire.signature import HEADER, Signer
 from anabranch.errors import AnabranchError, Away
@@ -84,6 +85,8 @@ def _as_outage() -> Iterator[None]:
     """A job that has ended has lost its topics and rights. The site's service notices a revoked login."""
     try:
         yield
+    except AccessDenied, TopicMissing:
+        raise Away("the question's job has ended, or is not ready yet") from None
     except AnabranchError as problem:
         raise Away(str(problem)) from None
 
