@@ -10,15 +10,12 @@ import unittest
 from public_api import breaks, incompatibilities, record
 
 FIXTURES = pathlib.Path(__file__).parent / "fixtures"
-# A rehearsal with site.yaml files is masked by default, like the real run. See docs/upgrading.md.
-ACCEPTED = [f"anabranch:{name}: the default of *masked is no longer False"
-            for name in ("simulate_analysis", "simulate_statistics")]
 
 
 class PublicApiTest(unittest.TestCase):
     def test_released_names_accept_their_released_parameters(self) -> None:
         (baseline,) = FIXTURES.glob("*/public-api.json")
-        self.assertEqual(breaks(json.loads(baseline.read_text(encoding="utf-8"))), ACCEPTED)
+        self.assertEqual(breaks(json.loads(baseline.read_text(encoding="utf-8"))), [])
 
     def test_only_the_supported_api_is_recorded(self) -> None:
         recorded = record()
