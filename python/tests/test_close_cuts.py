@@ -112,6 +112,59 @@ def test_two_ends_have_a_test_and_a_total_only_if_no_few_events_lie_between_them
     assert until(1000).logrank == until(1200).logrank is not None
 
 
+@pytest.mark.parametrize("seed", range(size(1, full=6)))
+@pytest.mark.parametrize(("arms", "late"), [("ab", 1), ("ab", 4), ("ab", 7), ("a", 2), ("b", 3)])
+def test_a_curve_keeps_its_distance_from_the_events_of_the_whole_follow_up(tmp_path, arms, late, seed):
+    """Table 1 and Cox models show those, before or after the curve."""
+    rows = pd.concat((sites := studies.Study().sites(seed)).values())
+    deaths = rows.query("died == 1")
+    grid = {"every": 1, "until": int(deaths["days"][deaths["arm"].isin([*arms])].nlargest(late).min()) - 1}
+
+    for index, asked in enumerate([studies.CURVES, studies.BY_ARM]):
+        result = fitted(sites, asked | {"times": grid}, remembering(sites, tmp_path / str(index)))
+
+        for group, own in rows.groupby("arm") if index else [("all", rows)]:
+            for status, total in ("events", own["died"].sum()), ("censored", (own["died"] == 0).sum()):
+                assert [each for each in running(result, group, status) if 0 < total - each < 5] == []
+            shown = studies.compared(result, group, own)
+            assert shown["error"].max() < 0.02 and shown["survival"].notna().mean() > 0.6
+    assert result.logrank
+
+
+def test_many_late_events_at_one_site_or_none_leave_a_curve_its_total(tmp_path):
+    sites = studies.Study(leaving="by site").sites(1)
+    deaths = pd.concat(sites.values()).query("died == 1")
+    assert deaths.query("days > 540")["site"].nunique() == 1
+
+    for until in 540, 730:
+        asked = studies.CURVES | {"times": {"every": 1, "until": until}}
+        result = fitted(sites, asked, remembering(sites, tmp_path / str(until)))
+        assert running(result, "all")[-1] == (deaths["days"] <= until).sum()
+
+
+def test_a_shared_baseline_that_ends_just_before_the_last_events_says_where_to_end(tmp_path):
+    limits = remembering(sites := studies.Study().sites(4), tmp_path)
+    days = pd.concat(sites.values()).query("died == 1")["days"]
+
+    with pytest.raises(AnabranchError, match="end the times after the follow-up"):
+        fitted(sites, SHARED | {"times": {"every": 1, "until": days.max() - 1}}, limits)
+    model = fitted(sites, SHARED | {"times": {"every": 1, "until": 900}}, limits)
+    assert sum(model._fit["events_by_time"]) == len(days)
+
+
+def test_a_cause_keeps_its_distance_from_its_events_of_the_whole_follow_up(tmp_path):
+    sites = stays(0)
+    for name, rows in sites.items():
+        is_late = (rows["status"] == "moved") & (rows["days"] > 30)
+        rows.loc[is_late & (is_late.cumsum() > (name == "university")), "status"] = "died"
+    assert len(treatment_study.pooled(sites).query("status == 'moved' and days > 30")) == 1
+
+    result = fitted(sites, BY_CAUSE | {"times": {"every": 1, "until": 30}}, remembering(sites, tmp_path))
+
+    assert {cause["events"] for group in result._fit["causes"]["groups"] for cause in group} == {None}
+    assert result.table.dropna(subset="incidence of moved")["time"].max() > 20
+
+
 def test_a_shared_baseline_keeps_its_distance_from_a_curve(tmp_path):
     limits = remembering(sites := studies.Study().sites(4), tmp_path)
     rows = pd.concat(sites.values())

@@ -201,7 +201,7 @@ def test_groups_that_meet_at_only_one_site_are_not_compared():
     for index, rows in enumerate(list(sites.values())[1:]):
         rows["arm"] = "ab"[index % 2]
     found = fitted(sites, BY_ARM)
-    assert found._fit["logrank"] is None and "compares the groups within each site" in found.notes[0]
+    assert found._fit["logrank"] is None and "compares the groups within each site" in found.notes[-1]
 
 
 def test_sites_are_compared_only_with_exact_counts():

@@ -138,6 +138,8 @@ def test_weighted_curves_after_that_of_all_rows_are_right(tmp_path, seed):
 @pytest.mark.parametrize("order", [1, -1])
 def test_causes_in_the_cohort_and_in_its_arms_show_no_few_rows(tmp_path, monkeypatch, order, seed):
     limits, sums = remembering(sites := stays(seed), tmp_path), {}
+    for own in sites.values():  # a few later events would keep the totals from being counted
+        own.loc[own["days"] > 45, ["code", "status"]] = 0, BY_CAUSE["categories"]["status"][0]
     rows, unions = treatment_study.pooled(sites), weighted_curves.unions
 
     def watched(ends, *arguments):

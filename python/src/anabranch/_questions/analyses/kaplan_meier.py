@@ -98,7 +98,8 @@ def program(analysis: Analysis, rows: Rows, limits: Limits) -> Program[Document]
         "margins": [each.margins[:-1].tolist() for each in tables]}
     if is_moved:
         fit["notes"].append("the rows are counted at fewer times, because the difference from an earlier "
-                            f"answer with other times or groups would show {limits.rule}")
+                            f"answer, or from the whole follow-up, would show {limits.rule}. In the second "
+                            "case, end the times after the follow-up")
     if rounded:
         yield from coarse_grid.require_fine(
             grid, fit, functools.partial(_leaving_early, grid, times, observed > 0, group, limits))

@@ -15,8 +15,9 @@ from anabranch._questions.disclosure.time_intervals import Timed
 from anabranch._questions.totals.program import FitError, Program, Request, counts
 
 LAST_QUANTILES = 6
-_NEAR_END = ("the events up to the last of the times are too close in number to those that an earlier answer "
-             "has counted: use that answer's last time, or baseline: stratified")
+_NEAR_END = ("the events up to the last of the times are too close in number to all events, or to those "
+             "that an earlier answer has counted: end the times after the follow-up, use that answer's last "
+             "time, or choose baseline: stratified")
 
 
 class MergedTimes(NamedTuple):
@@ -37,7 +38,7 @@ class MergedTimes(NamedTuple):
 
 def require_own_end(timed: Timed, limits: Limits) -> Program[None]:
     """Every shared baseline shows the number of events up to its last time."""
-    if not len((yield from close_cuts.apart(timed.values[1], timed.cuts[-1:], limits))):
+    if not len((yield from close_cuts.all_apart(timed.values[1:], timed.cuts[-1:], limits))):
         raise FitError(_NEAR_END)
 
 

@@ -72,7 +72,13 @@ def apart(values: Ordered, cuts: Array, limits: Limits, spare: Array = _NONE) ->
 
 
 def all_apart(values: Iterable[Ordered], cuts: Array, limits: Limits, spare: Array = _NONE) -> Program[Array]:
-    """The same for an answer that counts several sets of values at the same cuts."""
+    """The same for several sets of values, such as the times of each group's events.
+
+    The size of each set counts as answered, because a Table 1 or a regression shows it without any cut.
+    """
+    values = list(values)
+    running = np.array([each.below(np.append(cuts, np.inf)) for each in values])
+    cuts = cuts[~(yield from limits.is_few(running[:, -1:] - running[:, :-1])).any(axis=0)]
     return functools.reduce(np.intersect1d,
                             (yield from together(apart(each, cuts, limits, spare) for each in values)))
 
