@@ -201,8 +201,11 @@ def test_a_group_with_three_rows_of_one_status_leaves_the_others_their_curves(ra
 
     exact = incidences(rows, 0, rows["weight"].to_numpy() if is_weighted else np.ones(len(rows)))
     columns = {"survival": exact[0], "incidence of died": exact[2]}
-    if is_weighted and rare == "events":
-        assert "there is no incidence in '0'" in result.notes[0]
+    # A cause's weights need one count from three sites, which must not leave a few of its events after it.
+    moved = rows.query("treated == 1 and status == 'moved'")
+    third = moved.groupby("site")["days"].min().sort_values().iloc[2:3]
+    if is_weighted and (rare == "events" or any(0 < (moved["days"] > day).sum() < 5 for day in third)):
+        assert any("there is no incidence in '0'" in note for note in result.notes)
         del columns["incidence of died"]
     for column, values in columns.items():
         shown = result.table[result.table["group"] == "0"].dropna(subset=column)

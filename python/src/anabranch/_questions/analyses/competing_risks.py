@@ -78,18 +78,21 @@ class _Counted:
         self.ends = sorted((set.union if limits.is_off else set.intersection)(*ends)) if ends else []
         self.last = max(self.ends, default=0)
 
-    def apart(self, parts: Sequence[Sequence[int]], ends: Sequence[int]) -> Program[list[int]]:
-        """Returns the ends at which each part of the causes may be counted, given the earlier answers."""
+    def _ordered(self, parts: Sequence[Sequence[int]], ends: Sequence[int]) -> tuple[list[Ordered], Array]:
+        """Returns the times of each part of the causes, in all groups and in each, and the ends as cuts."""
         _, codes, times, cuts = self._causes
 
         def times_of(part: Sequence[int], group: Group | None) -> Array:
             return np.asarray(times[np.isin(codes - 1, part) & (group is None or group.rows.weights > 0)])
 
-        kept = yield from close_cuts.all_apart(
-            (Ordered.of(functools.partial(times_of, part, group)) for part in parts
-             for group in [None, *self._groups * bool(self._groups[1:])]),
-            cuts[np.array(ends, np.intp) - 1], self._limits)
-        return [end for end in ends if cuts[end - 1] in kept]
+        return ([Ordered.of(functools.partial(times_of, part, group)) for part in parts
+                 for group in [None, *self._groups * bool(self._groups[1:])]],
+                cuts[np.array(ends, np.intp) - 1])
+
+    def apart(self, parts: Sequence[Sequence[int]], ends: Sequence[int]) -> Program[list[int]]:
+        """Returns the ends at which each part of the causes may be counted, given the earlier answers."""
+        kept = yield from close_cuts.all_apart(*self._ordered(parts, ends), self._limits)
+        return [end for end in ends if self._causes.cuts[end - 1] in kept]
 
     def ends_of(self, part: Sequence[int], commonest: Sequence[int]) -> Program[list[int]]:
         if self._limits.is_off or not self.ends:
@@ -107,7 +110,11 @@ class _Counted:
                 failing |= yield from self._weighting.guard.outweighed(map(np.square, cells))
             return np.asarray(failing.reshape(len(ranges), -1).any(axis=1))
 
-        kept = yield from halving.intervals(len(self.ends), fails)
+        # The last interval ends earlier if it would leave only a few events of a cause after it.
+        is_near = yield from close_cuts.is_near_total(*self._ordered([part, rest], self.ends), self._limits)
+        if is_near.all():
+            return []
+        kept = yield from halving.intervals(int(np.flatnonzero(~is_near)[-1]) + 1, fails)
         return (yield from self.apart([part, rest], [self.ends[each - 1] for each in kept]))
 
 

@@ -8,7 +8,7 @@ the deaths until day 598, another that counted them until day 600 would show the
 from __future__ import annotations
 
 import functools
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 import numpy as np
@@ -71,16 +71,17 @@ def apart(values: Ordered, cuts: Array, limits: Limits, spare: Array = _NONE) ->
     return np.asarray(kept)
 
 
-def all_apart(values: Iterable[Ordered], cuts: Array, limits: Limits, spare: Array = _NONE) -> Program[Array]:
-    """The same for several sets of values, such as the times of each group's events.
-
-    The size of each set counts as answered, because a Table 1 or a regression shows it without any cut.
-    """
-    values = list(values)
-    running = np.array([each.below(np.append(cuts, np.inf)) for each in values])
-    cuts = cuts[~(yield from limits.is_few(running[:, -1:] - running[:, :-1])).any(axis=0)]
+def all_apart(values: Sequence[Ordered], cuts: Array, limits: Limits, spare: Array = _NONE) -> Program[Array]:
+    """The same for several sets of values, such as the times of each group's events, and for their totals."""
+    cuts = cuts[~(yield from is_near_total(values, cuts, limits))]
     return functools.reduce(np.intersect1d,
                             (yield from together(apart(each, cuts, limits, spare) for each in values)))
+
+
+def is_near_total(values: Sequence[Ordered], cuts: Array, limits: Limits) -> Program[Array]:
+    """Whether some set has only a few values above each cut. A Table 1 or a regression shows its size."""
+    running = np.array([each.below(np.append(cuts, np.inf)) for each in values])
+    return np.asarray((yield from limits.is_few(running[:, -1:] - running[:, :-1])).any(axis=0))
 
 
 def _is_apart(values: Ordered, cuts: Array, earlier: Array, limits: Limits) -> Program[Array]:

@@ -115,7 +115,7 @@ class Intervals:
         for timed in [[self._whole]] + [[each.timed for each in groups]] * is_divided:
             # The censored rows' total is no cut of their own, because it follows from that of the events.
             wanted = cuts[np.array(ends if status == EVENTS else ends[:-1], np.intp) - 1]
-            kept = yield from close_cuts.all_apart((each.values[status] for each in timed), wanted,
+            kept = yield from close_cuts.all_apart([each.values[status] for each in timed], wanted,
                                                    self._limits, spare)
             if not np.array_equal(kept, wanted):
                 self.is_moved, inner = True, (np.searchsorted(cuts, kept[kept < cuts[-1]]) + 1).tolist()
