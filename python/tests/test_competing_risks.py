@@ -97,7 +97,8 @@ def test_weighted_incidences_and_restricted_means_allow_for_the_propensity_model
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("seed", "more"), [(3, {}), (4, {}), (5, WEIGHTED)])
+@pytest.mark.parametrize(("seed", "more"), [
+    (3, {}), (4, {}), (5, WEIGHTED | {"times": {"every": 1, "until": 120}})])
 def test_under_the_rule_each_count_by_cause_passes_and_the_estimates_stay_close(seed, more, tmp_path):
     sites = stays(seed)
     rows = pooled(sites)
@@ -126,6 +127,13 @@ def test_under_the_rule_each_count_by_cause_passes_and_the_estimates_stay_close(
     result.save_plots(tmp_path)
     text = "".join(ElementTree.parse(tmp_path / "curves.svg").getroot().itertext())
     assert "died, treated = 1" in text and "at risk" in text
+
+
+def test_weighted_incidences_that_a_late_event_prevents_name_the_remedy():
+    """One patient leaves after day 60, and each earlier count would leave a few moves after it."""
+    notes = fitted(stays(5), CURVES | WEIGHTED).notes
+
+    assert "end the times after the follow-up" in notes[0] and "there is no incidence" in notes[1]
 
 
 def test_a_rare_cause_is_merged():
